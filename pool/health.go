@@ -73,7 +73,7 @@ func (p *Pool) connected(l *link, err error) bool {
 	p.connects++
 	p.setHealthLocked(nil)
 	p.identifyLocked(l)
-	p.window.sample = 0
+	p.window.reconnected()
 	if p.becomeWriterLocked() != nil {
 		go p.write(l)
 	}

@@ -56,3 +56,41 @@ func (w *window) shrink(inFlight int) {
 	}
 	w.crowded, w.shrunk = true, true
 }
+
+// timeReplyLocked updates the window, the round trip and the node's health when c gets its reply.
+func (p *Pool) timeReplyLocked(l *link, c *Call) {
+	if l.replies == p.window.sample {
+		p.window.measured(p.config.Clock.Elapsed()-p.window.sent, p.config.Timeout)
+	}
+	if c.late {
+		p.lateReplyLocked(l)
+	} else {
+		p.measureLocked(l, c)
+	}
+}
+
+// measureLocked updates the round trip: for the first calls, and then for one in a few, since reading the clock costs
+// more than the rest. A call that waited for the connection does not count, nor one that was sent twice.
+func (p *Pool) measureLocked(l *link, c *Call) {
+	const few, slower, faster = 8, 4, 2
+	if c.Began < l.since || c.resent {
+		return
+	}
+	p.measurable++
+	if p.measurable > few && p.measurable%few != 0 {
+		return
+	}
+	took := p.config.Clock.Elapsed() - c.Began
+	switch {
+	case p.roundTrip == 0:
+		p.roundTrip = took
+	case took < p.roundTrip: // the longer ones came from a busy client rather than from the node
+		p.roundTrip += (took - p.roundTrip) / faster
+	default:
+		p.roundTrip += (took - p.roundTrip) / slower
+	}
+	p.roundTrip = max(p.roundTrip, 1)
+}
+
+// reconnected drops the sample, whose reply will not come on the new connection.
+func (w *window) reconnected() { w.sample = 0 }
