@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,16 +37,14 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 
 	attempt *request // what acquired the lock, or resumed it; set once, and also read without the mutex
 	confirm *request // its second round, for the fencing number
-	renewal *request // the latest
 	release *request // the first
-	failure error    // of the last renewal, unless that went well
+	renewals
 
-	held     bool          // the attempt has won, and nothing has ended the lock
-	ended    error         // why the lock ended; nil before
-	observed bool          // the observer was told that a caller has the lock
-	left     time.Duration // the validity when it was released
-	timer    *time.Timer   // fires at the next moment that matters, or earlier, if anybody cares
-	renewAt  time.Duration
+	held     bool                     // the attempt has won, and nothing has ended the lock
+	ended    error                    // why the lock ended; nil before
+	observed bool                     // the observer was told that a caller has the lock
+	left     time.Duration            // the validity when it was released
+	timer    *time.Timer              // fires at the next moment that matters, or earlier, if anybody cares
 	inDoubt  [lease.MaxNodes]struct { // the last command that sets keys and was lost with its connection
 		server   uint64        // 0: unknown
 		until    time.Duration // after that, the node will not execute it any more
@@ -287,23 +284,4 @@ func (k *Lock) armLocked(now time.Duration) {
 	if k.locker.isClosed() {
 		k.timer.Reset(0) // Close may have looked before
 	}
-}
-
-// renewsLocked reports whether the next renewal is the timer's to begin.
-func (k *Lock) renewsLocked() bool {
-	return k.held && k.autoRenew && (k.renewal == nil || k.renewal.settled)
-}
-
-func (k *Lock) tick() {
-	k.step(func(now time.Duration) {
-		if k.renewsLocked() && now >= k.renewAt {
-			k.renewLocked(now)
-		}
-	})
-}
-
-// scheduleLocked sets when to renew next: after a third of the TTL. Locks acquired together do not stay together.
-func (k *Lock) scheduleLocked(began time.Duration) {
-	third := min(k.lease.TTL/3, (k.lease.TTL-k.lease.Drift)/2)
-	k.renewAt = began + third - rand.N(third/8+1)
 }

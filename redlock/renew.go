@@ -9,6 +9,13 @@ import (
 	"github.com/redquorum/go-redlock/internal/lease"
 )
 
+// renewals is what a lock knows about its renewals. The lock's mutex guards it.
+type renewals struct {
+	renewal *request      // the latest
+	failure error         // of the last renewal, unless that went well
+	renewAt time.Duration // when the timer begins the next
+}
+
 // Renew restarts the TTL on a quorum of nodes. Concurrent calls share one renewal.
 //
 // It returns ErrLost if the lock's deadline has passed, or if no quorum is known to have the keys any more; ErrReleased
@@ -44,6 +51,25 @@ func (k *Lock) renewLocked(now time.Duration) *request {
 		k.sendLocked(now, k.lease.Renew(now))
 	}
 	return k.renewal
+}
+
+// renewsLocked reports whether the next renewal is the timer's to begin.
+func (k *Lock) renewsLocked() bool {
+	return k.held && k.autoRenew && (k.renewal == nil || k.renewal.settled)
+}
+
+func (k *Lock) tick() {
+	k.step(func(now time.Duration) {
+		if k.renewsLocked() && now >= k.renewAt {
+			k.renewLocked(now)
+		}
+	})
+}
+
+// scheduleLocked sets when to renew next: after a third of the TTL. Locks acquired together do not stay together.
+func (k *Lock) scheduleLocked(began time.Duration) {
+	third := min(k.lease.TTL/3, (k.lease.TTL-k.lease.Drift)/2)
+	k.renewAt = began + third - rand.N(third/8+1)
 }
 
 // retriesPerTTL is how many renewals that fail at once fit into a TTL, at most; half as many do at least.
