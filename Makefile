@@ -147,11 +147,6 @@ bench: check-go ## compare with other lock libraries on local nodes, and keep th
 bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
-.PHONY: api
-api: check-go ## update internal/api/api.txt after an intended change of what the packages export
-	go test ./internal/api -count=1 -run '^TestWhatIsExportedIsWhatWasMeantToBe$$' -update
-	@git --no-pager diff --stat -- internal/api/api.txt
-
 .PHONY: cover
 cover: check-go ## measure the coverage of the root module, in coverage.out
 	go test -coverprofile=coverage.out -coverpkg=./... $(TESTFLAGS) ./...
