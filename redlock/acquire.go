@@ -12,9 +12,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/token"
 )
 
-// attempt tries once to get the lock, by the algorithm in doc.go. A failed attempt returns its Lock and an error, or only an
-// error if it had no token.
-func (l *Locker) attempt(ctx context.Context, t *target) (*Lock, error) {
+// attemptWithToken draws a token and tries once to get the lock, by the algorithm in doc.go. A
+// failed attempt returns its Lock and an error, or only an error if it had no token.
+func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, error) {
 	drawn, err := l.drawToken(t)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 	// moment: the caller may ignore the result, and releasing is safe.
 	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.minValidity, 1) {
 		k.held = true
-		k.scheduleLocked(k.lease.Began)
+		k.drawIntervalLocked()
 		k.sendLocked(now, k.lease.Accept(now))
 		k.settleAndUnlock(now)
 		return nil

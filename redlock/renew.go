@@ -11,9 +11,12 @@ import (
 
 // renewals is what a lock knows about its renewals. The lock's mutex guards it.
 type renewals struct {
-	renewal *request      // the latest
-	failure error         // of the last renewal, unless that went well
-	renewAt time.Duration // when the timer begins the next
+	renewal  *request      // the latest
+	failure  error         // why a renewal failed, until a quorum has granted that one or a later one
+	failedAt time.Duration // when that renewal began
+	retryAt  time.Duration // the end of the backoff after it
+	interval time.Duration // how old the promises of a quorum get before they are renewed
+	renewAt  time.Duration // when the timer begins the next renewal
 }
 
 // Renew restarts the TTL on a quorum of nodes. Concurrent calls share one renewal.
@@ -66,18 +69,35 @@ func (k *Lock) tick() {
 	})
 }
 
-// scheduleLocked sets when to renew next: after a third of the TTL. Locks acquired together do not stay together.
-func (k *Lock) scheduleLocked(began time.Duration) {
+// drawIntervalLocked sets the interval to a third of the TTL, with jitter, so that locks that were
+// acquired together are not renewed together.
+func (k *Lock) drawIntervalLocked() {
 	third := min(k.lease.TTL/3, (k.lease.TTL-k.lease.Drift)/2)
-	k.renewAt = began + third - rand.N(third/8+1)
+	k.interval = third - rand.N(third/8+1)
+}
+
+// scheduleLocked sets when to renew next. That follows from the age of the promises, and not from
+// the outcome of the last renewal: one that timed out counts as soon as its replies arrive.
+// Retrying it would keep nodes overloaded that are only slow.
+func (k *Lock) scheduleLocked() {
+	if !k.held {
+		return
+	}
+	renewed := k.lease.Renewed()
+	if renewed >= k.failedAt {
+		k.failure = nil
+	}
+	k.renewAt = max(renewed+k.interval, k.retryAt)
 }
 
 // retriesPerTTL is how many renewals that fail at once fit into a TTL, at most; half as many do at least.
 const retriesPerTTL = 40
 
 // settleRenewalLocked returns the renewal if its outcome has become certain. It has succeeded when a quorum has
-// promised to keep the keys for a TTL from its beginning.
+// promised to keep the keys for a TTL from its beginning. Any reply can move the deadline, so it
+// also schedules what comes next.
 func (k *Lock) settleRenewalLocked(now time.Duration) *request {
+	defer k.scheduleLocked()
 	r := k.renewal
 	if r == nil || r.settled {
 		return nil
@@ -85,13 +105,12 @@ func (k *Lock) settleRenewalLocked(now time.Duration) *request {
 	switch {
 	case k.ended != nil:
 		r.err = k.ended
-	case k.lease.Deadline() >= r.began+k.lease.TTL-k.lease.Drift:
-		k.failure = nil
-		k.scheduleLocked(r.began)
+	case k.lease.Renewed() >= r.began:
+		k.drawIntervalLocked()
 	case r.tallyLocked().Unavailable(), r.tallyLocked().Outstanding() == 0:
 		// Nothing is known to be lost. Until the deadline there is time to try again.
-		k.failure = r.failureLocked(nil)
-		k.renewAt = now + k.lease.TTL/retriesPerTTL + rand.N(k.lease.TTL/retriesPerTTL)
+		k.failure, k.failedAt = r.failureLocked(nil), r.began
+		k.retryAt = now + k.lease.TTL/retriesPerTTL + rand.N(k.lease.TTL/retriesPerTTL)
 		r.err = r.failureLocked(ErrNoQuorum)
 	default:
 		return nil

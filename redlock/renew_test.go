@@ -303,6 +303,30 @@ func TestAutoRenewSendsAboutThreePerTTL(t *testing.T) {
 	})
 }
 
+func TestARenewalThatIsGrantedAfterTheTimeoutIsNotRetried(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c, redlock.WithNodeTimeout(500*time.Millisecond))
+		k := acquired(t, l, job, redlock.WithAutoRenew(true))
+		c.Node(0).SetReplyDelay(600 * time.Millisecond)
+		before := calls(c)[0]
+		time.Sleep(10 * redlock.DefaultTTL)
+		require.NoError(t, k.Err())
+		require.InDelta(t, 32, calls(c)[0]-before, 3)
+	})
+}
+
+func TestAnExpiryIsNotBlamedOnARenewalThatWasGrantedLate(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		k := acquired(t, newLocker(t, c, redlock.WithNodeTimeout(500*time.Millisecond)), job)
+		c.Node(0).SetReplyDelay(600 * time.Millisecond)
+		requireOutcome(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
+		<-k.Done()
+		require.EqualError(t, k.Err(), `redlock: lock "job" lost: expired`)
+	})
+}
+
 func TestOneSickRenewalDoesNotEndTheRenewing(t *testing.T) {
 	for fault, strike := range map[string]struct{ on, off func(*redlocktest.Node) }{
 		"hung": {(*redlocktest.Node).Hang, (*redlocktest.Node).Resume},

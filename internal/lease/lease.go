@@ -158,6 +158,9 @@ func (l *Lease) Deadline() time.Duration {
 	return until[l.Size-l.quorum()]
 }
 
+// Renewed returns the moment from which a quorum of nodes has promised a whole TTL.
+func (l *Lease) Renewed() time.Duration { return l.Deadline() + l.Drift - l.TTL }
+
 // Acquire begins an attempt.
 func (l *Lease) Acquire(now time.Duration) Command {
 	l.Phase, l.Began = Acquiring, now
