@@ -10,11 +10,13 @@ SHELL := bash
 # Tools are pinned here and stay out of go.mod: whoever imports the library must not meet them.
 GOLANGCI_LINT_VERSION := v2.15.0
 GOFUMPT_VERSION       := v0.12.0
+APIDIFF_VERSION       := v0.0.0-20261211212107-2c960c75c82f
 
 # ./bin, not GOBIN: another project's version of a tool must be neither used nor replaced.
 BIN           := $(CURDIR)/bin
 GOLANGCI_LINT := $(BIN)/golangci-lint
 GOFUMPT       := $(BIN)/gofumpt
+APIDIFF       := $(BIN)/apidiff
 
 # Every module of the repository, the root first. Found, not listed, so that a new module cannot be forgotten;
 # files that are not committed yet count. Outside a git checkout (a source archive) find does it.
@@ -147,6 +149,14 @@ bench: check-go ## compare with other lock libraries on local nodes, and keep th
 bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
+# The latest release, and its modules that programs import.
+RELEASED       := 866e4ad4b258f7e880a7f66dd54a448ed8c325a7
+PUBLIC_MODULES := . adapters/goredis adapters/prometheus adapters/redsync
+
+.PHONY: api
+api: check-go $(APIDIFF) ## list the changes to the exported API since the latest release, and fail if one breaks programs
+	@.ci/apidiff $(RELEASED) $(PUBLIC_MODULES)
+
 .PHONY: cover
 cover: check-go ## measure the coverage of the root module, in coverage.out
 	go test -coverprofile=coverage.out -coverpkg=./... $(TESTFLAGS) ./...
@@ -224,7 +234,9 @@ define install_tool
 endef
 
 # Phony, as a file's date does not tell its version.
-.PHONY: $(GOLANGCI_LINT) $(GOFUMPT)
+.PHONY: $(APIDIFF) $(GOLANGCI_LINT) $(GOFUMPT)
+$(APIDIFF):
+	$(call install_tool,apidiff,golang.org/x/exp/cmd/apidiff,$(APIDIFF_VERSION))
 $(GOLANGCI_LINT):
 	$(call install_tool,golangci-lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint,$(GOLANGCI_LINT_VERSION))
 $(GOFUMPT):

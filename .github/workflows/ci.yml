@@ -11,6 +11,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the compatibility checks build released commits
       - uses: actions/setup-go@v5
         with: {go-version: "1.26"}
       - run: sudo -E env "PATH=$PATH" .ci/run
@@ -23,6 +24,7 @@ jobs:
     env: {REDLOCK_TEST_BACKEND: container, REDLOCK_TEST_IMAGE: "${{ matrix.image }}"}
     steps:
       - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the compatibility checks build released commits
       - uses: actions/setup-go@v5
         with: {go-version: "1.26"}
       - run: make test-integration
