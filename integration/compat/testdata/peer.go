@@ -1,0 +1,69 @@
+// Command peer locks on the nodes that its arguments name. It reads requests of the form "VERB NAME
+// [TOKEN]", one on each line, and answers each in JSON. It compiles with every version under test.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+type reply struct {
+	Token string
+	Fence uint64
+	Taken bool
+	Error string
+}
+
+func main() {
+	// No key expires and no waiter polls while a test waits, so only a wake-up ends a wait.
+	locker, err := redlock.New(os.Args[1:], redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
+		redlock.WithNodeTimeout(20*time.Second))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locker.Close()
+
+	ctx := context.Background()
+	held := make(map[string]*redlock.Lock)
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		request := strings.Fields(in.Text())
+		verb, name := request[0], request[1]
+		var lock *redlock.Lock
+		switch verb {
+		case "try":
+			lock, err = locker.TryAcquire(ctx, name)
+		case "fence":
+			lock, err = locker.TryAcquire(ctx, name, redlock.WithFencing(true))
+		case "wait":
+			lock, err = locker.Acquire(ctx, name)
+		case "resume":
+			lock, err = locker.Resume(ctx, []string{name}, request[2])
+		case "renew":
+			err = held[name].Renew(ctx)
+		case "release":
+			err = held[name].Release(ctx)
+		default:
+			err = fmt.Errorf("unknown verb %q", verb)
+		}
+
+		var r reply
+		if err != nil {
+			r = reply{Taken: errors.Is(err, redlock.ErrTaken), Error: err.Error()}
+		} else if lock != nil {
+			held[name] = lock
+			r = reply{Token: lock.Token(), Fence: lock.FencingToken()}
+		}
+		if err := json.NewEncoder(os.Stdout).Encode(r); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
