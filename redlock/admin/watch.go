@@ -87,12 +87,14 @@ func WithStuckAfter(d time.Duration) WatchOption { return func(w *watcher) { w.s
 // how it has changed. It misses locks that begin and end between two listings ([WithInterval]).
 //
 // The channel is closed when ctx ends, or the Admin or its Locker ([Of]) is closed. If nobody receives, Watch
-// waits, and then continues from the current state.
+// waits, and then continues from the current state: a notice that a lock is held is never older than
+// the interval, or a second if that is longer. A lock that is released while Watch waits for longer
+// than its TTL can be reported as expired.
 //
 // Watch returns [redlock.ErrConfig] if the pattern or an option is invalid,
 // [redlock.ErrClosed] after Close, and the context's error if ctx has already ended.
 func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) (<-chan Notice, error) {
-	w := &watcher{admin: a, pattern: pattern, every: DefaultInterval, out: make(chan Notice), held: make(map[string]Notice)}
+	w := &watcher{admin: a, pattern: pattern, every: DefaultInterval, out: make(chan Notice), held: make(map[string]sighting)}
 	for i, o := range opts {
 		if o == nil {
 			return nil, fmt.Errorf("%w: option %d is nil", redlock.ErrConfig, i+1)
@@ -135,8 +137,15 @@ type watcher struct {
 	every, stuckAfter time.Duration
 	out               chan Notice
 
-	held map[string]Notice // the latest of each lock that is held, by name
-	sees bool              // the last listing was complete
+	held map[string]sighting // the latest of each lock that is held, by name
+	sees bool                // the last listing was complete
+}
+
+// sighting is the latest notice about a holder that the reader knows of.
+type sighting struct {
+	Notice
+	stuck bool // the reader has received NoticeStuck
+	owed  bool // NoticeStuck went stale; it comes next, or a slow reader would only get NoticeHeld
 }
 
 // run looks again and again, until ctx ends.
@@ -167,7 +176,9 @@ func (w *watcher) look(ctx context.Context) error {
 			return err
 		}
 		delete(gone, s.Name)
-		w.compare(ctx, s)
+		if err := w.report(ctx, s); err != nil {
+			return err
+		}
 	}
 	// While a node is down, a lock of another library can look like other data to List.
 	for page := range slices.Chunk(slices.Collect(maps.Keys(gone)), pageSize) {
@@ -176,16 +187,31 @@ func (w *watcher) look(ctx context.Context) error {
 			return err
 		}
 		for _, s := range locks {
-			w.compare(ctx, s)
+			if err := w.report(ctx, s); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// compare reports how a lock has changed since the last listing.
-func (w *watcher) compare(ctx context.Context, s *Status) {
+// report tells the reader about a lock, and inspects it again whenever its status goes stale first.
+func (w *watcher) report(ctx context.Context, s *Status) error {
+	for !w.compare(ctx, s) {
+		locks, err := w.admin.inspect(ctx, "watch", s.Name)
+		if err != nil {
+			return err
+		}
+		s = locks[0]
+	}
+	return nil
+}
+
+// compare reports how a lock has changed since the last listing. It returns false if the reader
+// did not take a notice in time.
+func (w *watcher) compare(ctx context.Context, s *Status) bool {
 	if s.State == StateUnknown {
-		return
+		return true
 	}
 	last, known := w.held[s.Name]
 	if known && (s.State != StateHeld || s.Token() != last.Status.Token()) {
@@ -198,7 +224,7 @@ func (w *watcher) compare(ctx context.Context, s *Status) {
 		known = false
 	}
 	if s.State != StateHeld {
-		return // an attempt or a release that is under way looks the same
+		return true // an attempt or a release that is under way looks the same
 	}
 	n := Notice{Kind: NoticeAcquired, Name: s.Name, Owner: s.Owner, TTL: s.TTL, Status: s}
 	switch {
@@ -207,19 +233,42 @@ func (w *watcher) compare(ctx context.Context, s *Status) {
 	case !w.sees:
 		n.Kind, n.HeldLonger = NoticeFound, true
 	}
-	w.held[s.Name] = n
-	w.send(ctx, n)
-	if last.Held < w.stuckAfter && n.Held >= w.stuckAfter {
-		n.Kind = NoticeStuck
-		w.send(ctx, n)
+	seen := sighting{Notice: n}
+	if known {
+		seen.stuck, seen.owed = last.stuck, last.owed
 	}
+	taken := seen.owed || w.offer(ctx, n)
+	if taken && !seen.stuck && w.stuckAfter > 0 && n.Held >= w.stuckAfter {
+		n.Kind = NoticeStuck
+		taken = w.offer(ctx, n)
+		seen.stuck, seen.owed = taken, !taken
+	}
+	if taken || known {
+		w.held[s.Name] = seen
+	}
+	return taken
 }
 
-// send waits until somebody takes the notice, or ctx ends.
-func (w *watcher) send(ctx context.Context, n Notice) {
+// offer sends a notice that a lock is held, unless it goes stale first. Unlike the end of a lock,
+// that does not stay true.
+func (w *watcher) offer(ctx context.Context, n Notice) bool {
+	ctx, cancel := context.WithTimeout(ctx, max(w.every, time.Second)-w.age(n.Status))
+	defer cancel()
+	return ctx.Err() == nil && w.send(ctx, n)
+}
+
+func (w *watcher) age(s *Status) time.Duration { return w.admin.locker.Clock.Elapsed() - s.answered }
+
+// send reports whether somebody takes the notice before ctx ends.
+func (w *watcher) send(ctx context.Context, n Notice) bool {
 	n.At = time.Now()
+	if n.Status != nil {
+		n.At = n.At.Add(-w.age(n.Status))
+	}
 	select {
 	case w.out <- n:
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }

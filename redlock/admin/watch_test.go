@@ -344,3 +344,21 @@ func TestAReleaseThatIsReadLateIsARelease(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowReaderIsNotToldOfLocksThatEndedLongAgo(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l := newLocker(t, newCluster(t, 3))
+		acquired(t, l, "a")
+		acquired(t, l, "b")
+		acquired(t, l, job, redlock.WithTTL(time.Hour))
+		notices, err := l.Watch(t.Context(), "", admin.WithStuckAfter(time.Second))
+		require.NoError(t, err)
+		for _, kind := range []admin.NoticeKind{admin.NoticeFound, admin.NoticeHeld, admin.NoticeStuck, admin.NoticeHeld, admin.NoticeHeld} {
+			time.Sleep(20*time.Second + between)
+			n := <-notices
+			require.Equal(t, job, n.Name)
+			assert.Equal(t, kind, n.Kind)
+			assert.WithinDuration(t, time.Now(), n.At, admin.DefaultInterval)
+		}
+	})
+}
