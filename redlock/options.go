@@ -78,7 +78,7 @@ func defaults() config {
 			owner:           token.DefaultOwner(),
 		},
 		clock:  clock.System(),
-		logger: slog.New(slog.DiscardHandler),
+		logger: door.NoLogger,
 		node:   pool.Config{Timeout: DefaultNodeTimeout},
 	}
 }
@@ -209,7 +209,7 @@ func WithOwner(label string) LockOption { return lockOption(func(c *lockConfig) 
 
 // WithLogger sets the logger for what no returned error reports: a lock that was lost, a node that fails, forbids
 // notifications or has two addresses (at level Warn), a node that is back (Info), and the first panic of an observer (Error).
-// Tokens are never logged. Default: none.
+// Tokens are never logged. Default: none, except that package leader reports permanent failures to [slog.Default].
 func WithLogger(logger *slog.Logger) Option { return option(func(c *config) { c.logger = logger }) }
 
 // WithObserver adds an observer, which receives the events of the Locker, for metrics or tracing.

@@ -15,10 +15,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -41,26 +43,33 @@ const (
 //
 // Run pauses for a second between two terms. If lead returns an error within the first minute of a term, the
 // pause doubles each time, up to a minute. Errors that lead returns while it leads, and failures to get the lock, go to
-// the log. Without [redlock.WithLogger] nobody sees them. If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
+// the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
+//
+// Run also keeps trying after a permanent failure, such as a wrong password or a missing permission,
+// because it may be corrected on the nodes. Without a logger, it reports such a failure to
+// [slog.Default], once a minute. If ctx ends and Run has neither led nor seen another candidate, it
+// returns that failure instead of nil.
 //
 // Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	behind := door.Behind(locker)
 	opts = append([]redlock.LockOption{redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64)}, opts...)
+	c := candidate{locker: behind, name: name}
 	for pause := usualPause; ; {
 		var failed error
 		var elected time.Duration
 		err := locker.Do(ctx, name, func(ctx context.Context, term *redlock.Lock) error {
-			elected = behind.Clock.Elapsed()
+			elected, c.competed = behind.Clock.Elapsed(), true
 			if err := lead(ctx, term); ctx.Err() == nil {
 				failed = err
 			}
 			return nil
 		}, opts...)
+		c.note(err)
 		switch {
 		case ctx.Err() != nil:
-			return nil //nolint:nilerr // that is how a Run ends
+			return c.result()
 		case errors.Is(err, redlock.ErrConfig), errors.Is(err, redlock.ErrClosed):
 			return err
 		case failed != nil && behind.Clock.Elapsed()-elected < longestPause:
@@ -69,13 +78,66 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 			pause = usualPause
 		}
 		if err = cmp.Or(failed, err); err != nil {
-			behind.Logger.Warn("not leading", "name", name, "reason", err)
+			c.log(err)
 		}
 		select {
 		case <-time.After(pause):
 		case <-behind.Closing.Done(): // Do returns ErrClosed
 		case <-ctx.Done():
-			return nil
+			return c.result()
 		}
 	}
+}
+
+// candidate is what one Run has learned about its chance to be elected.
+type candidate struct {
+	locker door.Locker
+	name   string
+
+	competed   bool          // it has led, or others were ahead of it
+	refusal    error         // the latest permanent failure
+	quietUntil time.Duration // the default logger gets nothing before then
+}
+
+// note takes the result of one call of Do.
+func (c *candidate) note(err error) {
+	// A wait can meet others first and fail later. Then only the Locker remembers them.
+	if errors.Is(err, redlock.ErrTaken) || c.locker.Contended(c.locker.KeyPrefix+c.name) {
+		c.competed = true
+	}
+	if permanent(err) {
+		c.refusal = err
+	}
+}
+
+// log reports why the candidate does not lead.
+func (c *candidate) log(err error) {
+	logger := c.locker.Logger
+	if now := c.locker.Clock.Elapsed(); logger == door.NoLogger && permanent(err) && now >= c.quietUntil {
+		logger, c.quietUntil = slog.Default(), now+time.Minute
+	}
+	logger.Warn("not leading", "name", c.name, "reason", err)
+}
+
+// result is what Run returns when its context has ended.
+func (c *candidate) result() error {
+	if c.competed {
+		return nil
+	}
+	return c.refusal
+}
+
+// permanent reports whether there can be no quorum until some configuration is changed.
+func permanent(err error) bool {
+	var failed *redlock.QuorumError
+	if !errors.As(err, &failed) || len(failed.Nodes) == 0 {
+		return false
+	}
+	usable := 0
+	for _, n := range failed.Nodes {
+		if !pool.Permanent(n.Err) {
+			usable++
+		}
+	}
+	return usable < failed.Quorum
 }

@@ -2,6 +2,7 @@ package leader_test
 
 import (
 	"context"
+	"log"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -248,5 +249,52 @@ func TestRunReturnsWhatWaitingCannotChange(t *testing.T) {
 		require.ErrorIs(t, leader.Run(t.Context(), l, "", never), redlock.ErrConfig)
 		require.NoError(t, l.Close())
 		require.ErrorIs(t, leader.Run(t.Context(), l, harness.Job, never), redlock.ErrClosed)
+	})
+}
+
+const noAuth = "NOAUTH Authentication required."
+
+func idle(ctx context.Context, _ *redlock.Lock) error {
+	<-ctx.Done()
+	return nil
+}
+
+// It is not parallel, because it redirects the default logger.
+func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	for lines, opts := range map[int][]redlock.Option{2: nil, 0: {redlock.WithLogger(slog.New(slog.DiscardHandler))}} {
+		synctest.Test(t, func(t *testing.T) {
+			var logged strings.Builder
+			log.SetOutput(&logged)
+			c := harness.NewCluster(t, 1)
+			l := harness.NewLocker(t, c, opts...)
+			c.Node(0).SetError(noAuth)
+			ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+			defer cancel()
+			err := leader.Run(ctx, l, harness.Job, idle)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "NOAUTH")
+			assert.Equal(t, lines, strings.Count(logged.String(), "not leading"))
+		})
+	}
+}
+
+func TestCandidatesThatHaveCompetedEndWithoutAnError(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+		c.Node(0).SetError(noAuth)
+		ended := make(chan error)
+		for range 2 { // One leads, and the other stands by.
+			l := harness.ColdLocker(t, c, redlock.WithLogger(slog.New(slog.DiscardHandler)))
+			go func() { ended <- leader.Run(ctx, l, harness.Job, idle) }()
+		}
+		time.Sleep(5 * time.Second)
+		c.Node(0).SetError("")
+		time.Sleep(40 * time.Second)
+		c.Node(0).SetError(noAuth)
+		assert.NoError(t, <-ended)
+		assert.NoError(t, <-ended)
 	})
 }
