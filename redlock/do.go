@@ -39,7 +39,7 @@ func (l *Locker) run(ctx context.Context, fn func(context.Context, *Lock) error,
 	defer l.jobs.Done()
 	l.cleanup.expect(1) // Close waits until the lock is released
 	defer l.cleanup.end()
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := door.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.jobs.closing, func() { cancel(ErrClosed) })() //nolint:contextcheck // there are two
 

@@ -100,7 +100,8 @@
 // # What it does not do
 //
 // A lock cannot stop your code: any amount of time may pass between looking at the validity and
-// acting. Locks are not reentrant: a Do inside a Do with the same name waits for itself. Two
+// acting. Locks are not reentrant: a Do inside a Do with the same name fails with ErrTaken, or
+// waits for itself if its context does not show that it is nested (see [Lock.Context]). Two
 // callers that nest the same names in different orders wait for each other: use
 // [Locker.AcquireAll]. Waiters take turns, but their order is not guaranteed. Nobody can acquire a lock while a majority of
 // nodes is unreachable. If you need more than this, you need a consensus store, and still fencing.

@@ -68,7 +68,7 @@ type QuorumError struct {
 	Quorum, Granted, Refused, Failed int
 	Nodes                            []NodeError // one for each node, perhaps from the attempt of another caller; may be empty
 
-	Outcome error  // one of the sentinels above, of the last attempt that was completed; nil if there was none
+	Outcome error  // one of the sentinels above, usually of the last complete attempt; nil if nothing is known
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
 

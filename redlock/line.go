@@ -28,6 +28,18 @@ type line struct {
 	outage  time.Duration // used by the head only: since when no attempt has found a quorum; 0: the last one has
 
 	last atomic.Pointer[QuorumError] // the error for callers who give up; written by the head
+
+	// asking is the clock reading since which heads have waited for the outcome of an attempt, or 0.
+	// It outlasts a head that gives up, so that the next one knows how long the nodes have hung.
+	asking atomic.Int64
+}
+
+// silence returns for how long the line has waited for the nodes.
+func (l *line) silence(now time.Duration) time.Duration {
+	if since := l.asking.Load(); since != 0 {
+		return now - time.Duration(since)
+	}
+	return 0
 }
 
 // leastPause is the least that a polling caller usually pauses: 1 ms for each line. So a Locker polls about 1000 times a

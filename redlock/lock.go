@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/token"
@@ -62,7 +63,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 type outbox struct {
 	queued    lease.Set // the nodes for which something is queued
 	last      lease.Set // those of them that are to get it last
-	lost      bool      // the log is to say so
+	lost      error     // a loss to be logged
 	events    []Event
 	notifying int       // events that Release waits for
 	toClean   lease.Set // the nodes for which the clean-up goes on
@@ -133,8 +134,12 @@ func (k *Lock) Done() <-chan struct{} {
 
 // Context returns a context that ends when the lock ends, with the lock's Err as its cause.
 // It also ends with parent, and when you call the returned function. Call that when done.
+//
+// With this context, a wait for one of the lock's names cannot succeed, so the same Locker returns
+// ErrTaken at once. That also holds below [context.WithValue] and the contexts of nested locks. A
+// context with its own cancellation or deadline might be detached from the lock, and so it waits.
 func (k *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
+	ctx, cancel := door.WithLock(parent, k)
 	k.step(func(time.Duration) {
 		if k.ended != nil {
 			cancel(k.ended)
@@ -151,6 +156,22 @@ func (k *Lock) Context(parent context.Context) (context.Context, context.CancelF
 		k.mu.Unlock()
 		cancel(context.Canceled)
 	}
+}
+
+func init() {
+	door.PendingVotes = func(lock door.Lock) []int { return lock.(*Lock).pendingVotes() }
+}
+
+// pendingVotes returns the nodes whose vote on the acquisition is still to come.
+func (k *Lock) pendingVotes() (nodes []int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for node := range k.lease.Size {
+		if k.attempt.votes[node].vote == VotePending {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // step does something to the lock as it is now: one whose deadline has passed is ended first.
@@ -209,7 +230,7 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 	}
 	k.followers = nil
 	if loss, lost := why.(*lossError); lost { //nolint:errorlint // it is one of ours, and errors.As allocates
-		k.out.lost = true
+		k.out.lost = why
 		loss.held = now - k.attempt.began
 		k.observeLocked(Lost{Names: k.names, Reason: loss.kind, Held: loss.held, Err: why})
 	}
@@ -222,7 +243,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	}
 	settled := [...]*request{k.settleAttemptLocked(), k.settleRenewalLocked(now), k.settleReleaseLocked(now)}
 	k.armLocked(now)
-	out, why := k.out, k.ended
+	out := k.out
 	k.out = outbox{}
 	k.mu.Unlock()
 
@@ -237,8 +258,8 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	if out.notifying > 0 {
 		k.notifying.Add(-out.notifying)
 	}
-	if out.lost && k.locker.reports.enter() {
-		k.locker.logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", why)
+	if out.lost != nil && k.locker.reports.enter() {
+		k.locker.logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
 		k.locker.reports.Done()
 	}
 	for _, r := range settled {

@@ -28,6 +28,7 @@ type Locker struct {
 	cleanup   cleanup
 	lines     lines
 	queues    queues
+	pacer     pacer
 	competing chan struct{} // has a value for each attempt under way of a caller who waits
 	watched   sync.Map      // the locks that have a timer
 	panicked  sync.Once     // the observer has
@@ -48,7 +49,7 @@ type Locker struct {
 // address makes no sense. If two addresses lead to one server, it has one vote, unless
 // INFO is denied. Call [Locker.Shutdown] or [Locker.Close] when done.
 func New(addrs []string, opts ...Option) (*Locker, error) {
-	l := &Locker{config: defaults(), competing: make(chan struct{}, maxCompeting)}
+	l := &Locker{config: defaults(), pacer: newPacer(), competing: make(chan struct{}, maxCompeting)}
 	l.jobs, l.calls, l.reports, l.closed = newGate(), newGate(), newGate(), make(chan struct{})
 	l.lines.byKey = make(map[lineKey]*line)
 	l.cleanup.leftovers = make(map[place]*leftover)
@@ -160,7 +161,9 @@ func (l *Locker) Nodes() []pool.Stat {
 //     once if their failures are permanent
 //   - ErrTaken or ErrNoQuorum after the only attempt, with WithMaxWait(0)
 //   - the context's error and cause when ctx ended, or context.DeadlineExceeded after WithMaxWait. The error is also the
-//     outcome of the last attempt: usually ErrTaken
+//     outcome of the last attempt: usually ErrTaken, and ErrNoQuorum if the deadline passed while the nodes hung
+//   - ErrTaken at once if ctx is the context of this Locker's lock on name (see [Lock.Context]). With
+//     WithMaxWait, the error is also context.DeadlineExceeded, as if the caller had waited
 //   - ErrConfig if the name or an option makes no sense, and ErrClosed after Close.
 func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	return l.lock(ctx, []string{name}, opts, true)
@@ -207,6 +210,9 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 	defer l.calls.Done()
 	acquire := l.attemptOnce
 	if wait && t.maxWait > 0 {
+		if err := l.selfWait(ctx, t); err != nil {
+			return l.handOut(nil, t, err)
+		}
 		acquire = l.retry
 		if t.maxWait < unlimited {
 			var cancel context.CancelFunc

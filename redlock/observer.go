@@ -29,7 +29,7 @@ type Attempted struct {
 	Names []string      // of the lock, sorted
 	Took  time.Duration // from the reading of the clock to the outcome
 	Votes []NodeError   // one for each node
-	Err   error         // nil if the attempt won, and what TryAcquire returns otherwise
+	Err   error         // nil if the attempt won, and a [QuorumError] otherwise
 }
 
 // AcquireDone is the end of a call that acquires or resumes a lock, with or without success. There is none for a call
@@ -60,6 +60,10 @@ const (
 	LossMaxHold LossReason = "maximum hold" // it was held for the maximum ([WithMaxHold])
 	LossDeleted LossReason = "deleted"      // a majority no longer has its keys
 	LossStolen  LossReason = "stolen"       // likewise, and another client has one of them
+
+	// LossFoundAtRelease means that the lock seemed to be held until its release found the keys gone
+	// or taken. The event comes just before [ReleaseDone], and has the same Held and Err.
+	LossFoundAtRelease LossReason = "found at release"
 )
 
 // Lost is a lock that ended before it was released.
@@ -67,7 +71,7 @@ type Lost struct {
 	Names  []string // of the lock, sorted
 	Reason LossReason
 	Held   time.Duration // from the acquisition to its end
-	Err    error         // what the lock's Err returns
+	Err    error         // what the lock's Err returns, or Release if that found the loss
 }
 
 // ReleaseDone is the first Release of a lock, once its result is certain. That may

@@ -441,3 +441,21 @@ func TestNamesAreEncodedAsText(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, `["granted","held","ok","found"]`, string(text))
 }
+
+func TestALossThatReleaseFindsIsObservedAndLoggedOnce(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var log strings.Builder
+		c := newCluster(t, 1)
+		l, r := observed(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		k := acquired(t, l, job)
+		_ = r.take()
+		time.Sleep(time.Second)
+		c.Node(0).Delete(job)
+		requireOutcome(t, k.Release(t.Context()), redlock.ErrLost)
+		err := k.Release(t.Context())
+		events := r.take()
+		require.Equal(t, []string{"Lost", "ReleaseDone"}, kinds(events))
+		assert.Equal(t, redlock.Lost{Names: []string{job}, Reason: redlock.LossFoundAtRelease, Held: time.Second, Err: err}, events[0])
+		assert.Equal(t, 1, strings.Count(log.String(), `msg="lock lost"`))
+	})
+}

@@ -145,6 +145,12 @@ func (k *Lock) settleReleaseLocked(now time.Duration) *request {
 		return nil
 	}
 	r.settled, r.err = true, k.releaseOutcomeLocked(r.tallyLocked())
+	if errors.Is(r.err, ErrLost) && !errors.Is(k.ended, ErrLost) { // an earlier loss has been reported
+		k.out.lost = r.err
+		if k.observed {
+			k.out.events = append(k.out.events, Lost{Names: k.names, Reason: LossFoundAtRelease, Held: r.began - k.attempt.began, Err: r.err})
+		}
+	}
 	if k.observed {
 		k.out.events = append(k.out.events, ReleaseDone{
 			Names: k.names, Held: r.began - k.attempt.began, Validity: k.left, Took: now - r.began, Votes: r.votesLocked(), Err: r.err,

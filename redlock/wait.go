@@ -28,7 +28,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 	}
 	line, first := l.lines.join(ctx, key, l.calls.closing.Done())
 	if !first {
-		return nil, l.interrupted(ctx, t, line.last.Load())
+		return nil, l.gaveUp(ctx, t, line, nil)
 	}
 	defer l.lines.leave(key, line)
 
@@ -45,8 +45,11 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 			return k, nil
 		}
 		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
-		if failed.Ended != nil {     // cut short: the attempt before it, if any, knows more
-			return nil, l.interrupted(ctx, t, cmp.Or(line.last.Load(), failed))
+		if failed.Ended == nil || failed.quorumReplied() {
+			line.asking.Store(0)
+		}
+		if failed.Ended != nil {
+			return nil, l.gaveUp(ctx, t, line, failed)
 		}
 		c.last, c.took = failed, l.clock.Elapsed()-k.attempt.began
 		line.last.Store(failed)
@@ -55,12 +58,43 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		case c.exhausted():
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
+			l.pacer.reachedQuorum()
 			c.met = true
 			c.awaitTurn(ctx, c.nameToQueueFor())
 		default:
-			l.await(ctx, nil, time.After(c.outagePause()))
+			c.awaitNodes(ctx)
 		}
 	}
+}
+
+// gaveUp returns the error of a caller in a line whose wait has ended. cut is its own attempt, if
+// that was cut short. The last complete attempt knows more, unless the nodes have hung since.
+func (l *Locker) gaveUp(ctx context.Context, t *target, line *line, cut *QuorumError) error {
+	last, silence := line.last.Load(), line.silence(l.clock.Elapsed())
+	if (last == nil || last.is(ErrTaken)) && l.hangs(ctx, silence) {
+		last = cmp.Or(cut, l.nothingSent("acquire", t.names, nil)).asOutage()
+	}
+	return l.interrupted(ctx, t, cmp.Or(last, cut))
+}
+
+// selfWait returns an error if ctx ends with a lock of this Locker on one of the names. The wait
+// would then end before the name is free. The error matches what waiting would have led to.
+func (l *Locker) selfWait(ctx context.Context, t *target) error {
+	for lock := range door.EndsWith(ctx) {
+		k := lock.(*Lock)
+		own := slices.DeleteFunc(k.Names(), func(name string) bool { return !slices.Contains(t.names, name) })
+		if k.locker != l || len(own) == 0 {
+			continue
+		}
+		failed := l.nothingSent("acquire", t.names, nil)
+		failed.Outcome, failed.Held, failed.Owner = ErrTaken, own, k.Owner()
+		failed.Detail = "the caller would wait for its own lock, and locks are not reentrant"
+		if t.maxWait < unlimited {
+			failed.Ended = context.DeadlineExceeded
+		}
+		return failed
+	}
+	return nil
 }
 
 // interrupted returns the error of a wait that ctx or Close has ended, with what the last attempt met.
@@ -97,7 +131,14 @@ func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
 			return nil, l.interrupted(ctx, t, nil)
 		}
 	}
-	return l.attempt(ctx, t)
+	k, err := l.attempt(ctx, t)
+	if k != nil && err != nil {
+		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
+		if failed.Ended != nil && !failed.quorumReplied() && l.hangs(ctx, l.clock.Elapsed()-k.attempt.began) {
+			return k, failed.asOutage()
+		}
+	}
+	return k, err
 }
 
 // briefly returns d, or half of the time until ctx ends: there must be time for an attempt.
@@ -140,6 +181,7 @@ func (c *contender) begin(ctx context.Context) {
 func (c *contender) compete(ctx context.Context) (*Lock, error) {
 	l := c.locker
 	if ctx.Err() == nil && !l.isClosed() {
+		c.line.asking.CompareAndSwap(0, int64(max(l.clock.Elapsed(), 1)))
 		select {
 		case l.competing <- struct{}{}:
 			defer func() { <-l.competing }() // even if an adapter's function panics
@@ -148,11 +190,13 @@ func (c *contender) compete(ctx context.Context) (*Lock, error) {
 		case <-l.calls.closing.Done():
 		}
 	}
-	return nil, l.interrupted(ctx, c.target, c.line.last.Load())
+	return nil, l.gaveUp(ctx, c.target, c.line, nil)
 }
 
 // won notes that the caller has the lock.
 func (c *contender) won(k *Lock) {
+	c.locker.pacer.reachedQuorum()
+	c.line.asking.Store(0)
 	c.line.outage = 0
 	here := c.locker.heldBy(c.target, c.names, c.ttl) // for those who give up before the next has asked
 	here.Refused = 0
@@ -214,6 +258,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string) {
 			case c.isTurn(n):
 				return
 			case n.joined:
+				c.line.asking.Store(0)
 				c.met = true // somebody is before us, or on the way, or has the lock
 				if c.last == nil && (n.place.Left > 0 || n.place.Before > 0) {
 					c.last = l.heldBy(c.target, []string{name}, n.place.Left)
@@ -345,11 +390,13 @@ func (c *contender) tolerance(now time.Duration) time.Duration {
 	return c.outageTolerance - (now - max(c.line.outage, c.asked))
 }
 
-// outagePause returns how long to wait for nodes. They can be back at any time, so a retry delay above
-// the default does not count: it is about holders.
-func (c *contender) outagePause() time.Duration {
+// awaitNodes waits until the caller may retry during an outage, or its tolerance is over. Nodes can
+// be back at any time, so a retry delay above the default does not count: it is about holders.
+func (c *contender) awaitNodes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.tolerance(c.locker.clock.Elapsed()))
+	defer cancel()
 	pause := min(c.minDelay, DefaultMinRetryDelay)
 	pause += rand.N(min(c.maxDelay, DefaultMaxRetryDelay) - pause + 1)
-	least := c.locker.lines.leastPause() // one millisecond at the least
-	return min(max(pause, least/2+rand.N(least)), c.tolerance(c.locker.clock.Elapsed()))
+	c.locker.await(ctx, nil, time.After(pause))
+	c.locker.awaitRetry(ctx)
 }

@@ -69,6 +69,9 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 		c.took[opRenew].Observe(e.Took.Seconds())
 		c.nodes.voted(e.Votes)
 	case redlock.Lost:
+		if e.Reason == redlock.LossFoundAtRelease {
+			return // It is counted with the ReleaseDone that follows.
+		}
 		s := c.names.get(e.Names)
 		s.losses[e.Reason].Inc()
 		s.hold.Observe(e.Held.Seconds())
@@ -95,7 +98,7 @@ func (c *Collector) released(e redlock.ReleaseDone) {
 	if e.Validity > 0 {
 		s.validity.Observe(e.Validity.Seconds())
 		if result == upkeepLost && e.Took < e.Validity { // otherwise they may have expired on the way
-			s.losses[foundAtRelease].Inc()
+			s.losses[redlock.LossFoundAtRelease].Inc()
 		}
 	}
 	c.took[opRelease].Observe(e.Took.Seconds())

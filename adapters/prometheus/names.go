@@ -28,14 +28,10 @@ const (
 	other     = "other"
 )
 
-// foundAtRelease is why a lock was lost that seemed to be held until its
-// release found the keys gone. The library has no such reason.
-const foundAtRelease redlock.LossReason = "found at release"
-
 // reasons are the values of the label reason.
 var reasons = map[redlock.LossReason]string{
 	redlock.LossExpired: "expired", redlock.LossMaxHold: "max_hold", redlock.LossDeleted: "deleted",
-	redlock.LossStolen: "stolen", foundAtRelease: "found_at_release",
+	redlock.LossStolen: "stolen", redlock.LossFoundAtRelease: "found_at_release",
 }
 
 // names are the values of the label name, with their time series.

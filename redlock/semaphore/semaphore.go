@@ -9,7 +9,6 @@
 package semaphore
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -23,6 +22,9 @@ const MaxPermits = 32
 
 // Do waits for one of the permits of a name, and calls fn while it holds the permit. Otherwise it is
 // [redlock.Locker.Do]. An error about permits that others hold describes one of them.
+//
+// A nested Do takes another permit. If ctx shows that the caller holds all of them, it returns
+// ErrTaken at once (see [redlock.Lock.Context]).
 //
 // If processes disagree on the number of permits, the largest applies. [redlock.WithMinHold] has no effect.
 // A fencing number is larger than those of the earlier holders of the same permit only. The observer gets an
@@ -57,8 +59,8 @@ func acquire(ctx context.Context, locker *redlock.Locker, name string, permits i
 			return lock, nil
 		}
 	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+	ctx, stop := door.WithCancelCause(ctx)
+	defer stop(nil)
 	type result struct {
 		lock *redlock.Lock
 		err  error
@@ -74,10 +76,10 @@ func acquire(ctx context.Context, locker *redlock.Locker, name string, permits i
 	for range permits {
 		switch r := <-results; {
 		case r.err != nil:
-			failed = cmp.Or(failed, r.err)
+			failed = r.err // The last one counts: a wait for the caller's own permit fails at once.
 		case won == nil:
 			won = r.lock
-			stop()
+			stop(nil)
 		default:
 			_ = r.lock.Release(ctx) // does not wait: ctx has ended
 		}

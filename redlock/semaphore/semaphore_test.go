@@ -170,3 +170,19 @@ func TestWhoHasHadAPermitDoesNotTakeItFromThoseWhoWait(t *testing.T) {
 		}
 	})
 }
+
+func TestNestedCallsTakeOtherPermitsUntilTheCallerHasAll(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		l := harness.NewLocker(t, harness.NewCluster(t, 3))
+		var held []string
+		var nest func(context.Context) error
+		nest = func(ctx context.Context) error {
+			return semaphore.Do(ctx, l, "s", 3, func(ctx context.Context, permit *redlock.Lock) error {
+				held = append(held, permit.Name())
+				return nest(ctx)
+			}, redlock.WithMaxWait(time.Minute))
+		}
+		require.ErrorContains(t, nest(t.Context()), "not reentrant")
+		assert.ElementsMatch(t, []string{"s/1", "s/2", "s/3"}, held)
+	})
+}

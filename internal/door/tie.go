@@ -1,0 +1,52 @@
+package door
+
+import (
+	"context"
+	"iter"
+)
+
+// Lock is a *redlock.Lock.
+type Lock interface{ Names() []string }
+
+// tie records that a context ends with a lock. Values also reach contexts that are detached from
+// their parent, as by [context.WithoutCancel], so a tie counts only for those with its Done channel.
+type tie struct {
+	done  <-chan struct{}
+	lock  Lock
+	outer *tie // the other locks that the context ends with
+}
+
+type tieKey struct{}
+
+func tieOf(ctx context.Context) *tie {
+	if t, ok := ctx.Value(tieKey{}).(*tie); ok && t.done == ctx.Done() {
+		return t
+	}
+	return nil
+}
+
+// WithLock is [WithCancelCause] for a context that the caller cancels when the lock ends.
+func WithLock(parent context.Context, lock Lock) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), lock, tieOf(parent)}), cancel
+}
+
+// WithCancelCause is [context.WithCancelCause], and keeps what [EndsWith] knows about parent.
+func WithCancelCause(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	if t := tieOf(parent); t != nil {
+		return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), t.lock, t.outer}), cancel
+	}
+	return ctx, cancel
+}
+
+// EndsWith yields the locks whose end is certain to end ctx. There may be others.
+func EndsWith(ctx context.Context) iter.Seq[Lock] {
+	return func(yield func(Lock) bool) {
+		for t := tieOf(ctx); t != nil; t = t.outer {
+			if !yield(t.lock) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package redlock_test
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+func TestManyCallersRetrySlowlyDuringAnOutageAndGoOnSoonAfterIt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l, r := observed(t, c)
+		c.Node(0).SetError("ERR not now")
+		var callers sync.WaitGroup
+		for i := range 1000 {
+			callers.Go(func() {
+				_, err := l.Acquire(t.Context(), strconv.Itoa(i))
+				assert.NoError(t, err)
+			})
+		}
+		time.Sleep(300 * time.Millisecond)
+		_ = r.take()
+		time.Sleep(300 * time.Millisecond)
+		assert.InDelta(t, 300, len(r.take()), 10, "one attempt each millisecond")
+		c.Node(0).SetError("")
+		assert.Less(t, took(callers.Wait), 2*redlock.DefaultMaxRetryDelay)
+	})
+}
+
+func TestADeadlineThatPassesWhileTheNodesHangIsAnOutage(t *testing.T) {
+	for name, test := range map[string]struct{ held, once, apart bool }{
+		"callers in one line":          {},
+		"more lines than may compete":  {apart: true},
+		"the lock was seen to be held": {held: true},
+		"single attempts":              {once: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				l := newLocker(t, c, redlock.WithTTL(time.Minute), redlock.WithNodeTimeout(3*time.Second))
+				acquire := l.Acquire
+				if test.once {
+					acquire = l.TryAcquire
+				}
+				if test.held {
+					acquired(t, l, job)
+					time.AfterFunc(10*time.Millisecond, c.Node(0).Hang)
+				} else {
+					c.Node(0).Hang()
+				}
+				var callers sync.WaitGroup
+				for i := range 150 {
+					callers.Go(func() {
+						ctx, cancel := context.WithTimeout(t.Context(), time.Second+time.Duration(i)*time.Microsecond)
+						defer cancel()
+						name := job
+						if test.apart {
+							name += strconv.Itoa(i)
+						}
+						_, err := acquire(ctx, name)
+						assert.ErrorIs(t, err, redlock.ErrNoQuorum)
+						assert.ErrorIs(t, err, context.DeadlineExceeded)
+					})
+				}
+				callers.Wait()
+			})
+		})
+	}
+}
+
+func TestADeadlineWithinAUsualRoundTripIsNoOutage(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Node(0).SetReplyDelay(150 * time.Millisecond)
+		_, err := newLocker(t, c).Acquire(t.Context(), job, redlock.WithMaxWait(100*time.Millisecond))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		requireOutcome(t, err, nil)
+	})
+}
