@@ -278,7 +278,7 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 		return false, said
 	}
 	if errors.Is(err, redlock.ErrLost) {
-		if ok, said := m.ask(ctx, value); !ok && ctx.Err() == nil {
+		if ok, said := m.ask(ctx, nil, value); !ok && ctx.Err() == nil {
 			return false, said // as redsync says of a lock that is gone
 		}
 	}
@@ -320,18 +320,36 @@ func (m *Mutex) ValidContext(ctx context.Context) (bool, error) {
 	m.mu.Unlock()
 	defer runtime.KeepAlive(m)
 	if ended || k != nil && k.Validity() == 0 {
-		value = "" // the nodes may not know yet
+		k, value = nil, "" // the nodes may not know yet
 	}
-	return m.ask(orBackground(ctx), value)
+	return m.ask(orBackground(ctx), k, value)
 }
 
-// ask asks all nodes whether they have the value.
-func (m *Mutex) ask(ctx context.Context, value string) (bool, error) {
+// inspect returns what the nodes have. Lock returns with a quorum, so the acquisition of k may still
+// be queued for another node, where an inspection overtakes it. Then inspect asks again. The node
+// timeout bounds that, because no vote is pending for longer.
+func (m *Mutex) inspect(ctx context.Context, locker *redlock.Locker, k *redlock.Lock) (*admin.Status, error) {
+	for {
+		var pending []int
+		if k != nil {
+			pending = door.PendingVotes(k)
+		}
+		status, err := admin.Of(locker).Inspect(ctx, m.name)
+		overtook := func(node int) bool { return status.Nodes[node].Err == nil && status.Nodes[node].Token() != k.Token() }
+		if err != nil || !slices.ContainsFunc(pending, overtook) {
+			return status, err
+		}
+		time.Sleep(minDelay)
+	}
+}
+
+// ask asks all nodes whether they have the value. k is the lock that is held with it, or nil.
+func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, error) {
 	locker, err := m.redsync.start()
 	if err != nil {
 		return false, err
 	}
-	status, err := admin.Of(locker).Inspect(ctx, m.name)
+	status, err := m.inspect(ctx, locker, k)
 	if err != nil {
 		return false, err
 	}

@@ -604,6 +604,17 @@ func TestValidAsksTheNodesAndKnowsWhenTheLockHasEnded(t *testing.T) {
 	})
 }
 
+func TestValidDoesNotOvertakeTheAcquisitionAtANodeThatConnectsSlowly(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		c.Node(0).SetReplyDelay(50 * time.Millisecond)
+		rs := redsync.New(redigoPools(t, c, c.Dial)...)
+		t.Cleanup(func() { require.NoError(t, rs.Close()) })
+		ok, err := locked(t, rs).Valid()
+		require.NoError(t, err)
+		require.True(t, ok)
+	})
+}
+
 func TestValidGoesByTheSettingsOfTheNodesAndNeedsNoConnectionOfItsOwn(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		one := func(p *redigolib.Pool) { p.MaxActive = 1 }
