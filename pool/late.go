@@ -2,10 +2,43 @@ package pool
 
 import "time"
 
-// timing is what the pool needs to time a call out.
+// timing is what the pool needs to time a call out. The receiver waits for a node timeout from when
+// the call began. The node is judged from when the call was sent, so time that the call spent
+// queued in the client does not count against it.
 type timing struct {
-	deadline time.Duration
-	late     bool // in flight for longer than the node timeout
+	deadline time.Duration // the receiver's; once that has expired, the node's
+	sent     time.Duration
+	expired  bool // the receiver has been told of the timeout
+	late     bool // the node has had its time, too
+}
+
+// allowanceLocked returns how long an expired call must have been in flight for the node to be late.
+func (p *Pool) allowanceLocked(c *Call) time.Duration {
+	slack := p.window.slack(p.config.Timeout)
+	if c.acquires() {
+		// Under overload an acquisition spends up to half its time in the client. A node that needs
+		// more than the rest grants nothing in time, and must get less.
+		return p.config.Timeout - slack/2
+	}
+	// With this margin, a call that was sent promptly makes the node suspect before the receiver
+	// learns of the timeout and retries.
+	const margin = 8
+	return p.config.Timeout - slack/margin
+}
+
+// expire tells the receiver of a call in flight that its timeout is over, unless it knows.
+func (c *Call) expire(results *deliveries) {
+	if c.expired {
+		return
+	}
+	c.expired = true
+	if to, waits := c.To.(LateReceiver); waits {
+		node := c.Node // c may be another call by then
+		*results = append(*results, func() { to.Late(node) })
+	} else {
+		results.add(Result{Err: ErrTimeout, Sent: Maybe}, *c)
+		c.To = ReceiverFunc(func(int, Result) {}) // it takes no late reply
+	}
 }
 
 // mayFollowLocked reports whether c may be sent although replies are late. An
@@ -88,21 +121,18 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		if c.late || c.deadline > now {
 			continue
 		}
-		c.late = true
-		l.late++
-		if to, waits := c.To.(LateReceiver); waits {
-			node := c.Node // c may be another call by then
-			results = append(results, func() { to.Late(node) })
-		} else {
-			results.add(Result{Err: ErrTimeout, Sent: Maybe}, *c)
-			c.To = ReceiverFunc(func(int, Result) {}) // it takes no late reply
+		c.expire(&results)
+		p.window.crowded = true
+		if c.deadline = c.sent + p.allowanceLocked(c); c.deadline <= now {
+			c.late = true
+			l.late++
 		}
 	}
 	if l.late > 0 {
 		cause = suspectError(ErrTimeout)
 		if p.state == Up {
 			p.setHealthLocked(ErrTimeout)
-			p.window.shrink(p.flight.len())
+			p.window.shrink(now, p.flight.len())
 			due = append(due, p.waiting[fresh].take()...)
 		}
 		p.watchSilenceLocked(l)
@@ -115,6 +145,7 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 func (p *Pool) lateReplyLocked(l *link) {
 	l.late--
 	if l.late == 0 {
+		p.window.shrunkAt = p.config.Clock.Elapsed() // the congestion has lasted until now
 		p.setHealthLocked(nil)
 	}
 }

@@ -278,3 +278,25 @@ func TestAPausedNodeKeepsItsConnection(t *testing.T) {
 		assert.Equal(t, 1, r.Stat().Connects)
 	})
 }
+
+func TestTimeSpentInTheClientDoesNotCountAgainstTheNode(t *testing.T) {
+	t.Parallel()
+	for roundTrip, want := range map[time.Duration]pool.State{timeout * 7 / 10: pool.Up, 2 * timeout: pool.Suspect} {
+		synctest.Test(t, func(t *testing.T) {
+			r, b := newRoute(t, timeout/100), &lateBox{box: newBox()}
+			r.setRoundTrip(roundTrip)
+			call := pool.Call{Script: renew(), To: b, Node: 1, Began: r.clock.Elapsed()}
+			time.Sleep(timeout * 9 / 10)
+			r.Start(call)
+			time.Sleep(timeout / 10)
+			quiet()
+			assert.Len(t, b.late, 1, "the caller waits for one node timeout in all")
+			time.Sleep(timeout / 2)
+			assert.Equal(t, pool.Up, r.Stat().State)
+			time.Sleep(timeout * 4 / 10)
+			assert.Equal(t, want, r.Stat().State, "a node timeout after the call was sent")
+			require.NoError(t, b.await(t, 1).Err)
+			assert.Len(t, b.late, 1)
+		})
+	}
+}

@@ -90,20 +90,25 @@ func (p *Pool) writeLocked(l *link) {
 // takeBatchLocked moves calls that wait into the batch, and into flight.
 func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.batch = l.batch[:0]
+	now := p.config.Clock.Elapsed()
+	if l.late == 0 {
+		p.window.forget(now)
+	}
 	for p.sendableLocked(l) {
 		if p.window.crowded {
-			p.waiting.favour(p.config.Clock.Elapsed() + p.config.Timeout/2)
+			p.waiting.favour(now + p.config.Timeout/2)
 		}
 		c, _ := p.waiting.pop()
 		if err := p.refusedLocked(&c); err != nil {
 			unsent.add(Result{Err: err}, c)
 			continue
 		}
+		c.sent, c.expired = now, false
 		l.batch = append(l.batch, c)
 		p.flight.push(c)
-		if p.window.sample == 0 && p.flight.len() > p.window.size/2 {
-			p.window.sample, p.window.sent = l.replies+uint64(p.flight.len()), p.config.Clock.Elapsed()
-		}
+	}
+	if p.window.sample == 0 && len(l.batch) > 0 && p.flight.len() > p.window.size/2 {
+		p.window.sample = l.replies + uint64(p.flight.len()) // the last call sees the whole queue
 	}
 	p.window.crowded = p.window.crowded && p.waiting.len() > 0
 	return unsent

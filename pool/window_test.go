@@ -1,0 +1,85 @@
+package pool_test
+
+import (
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// A route leads to a node of unlimited capacity, whose replies are all alike.
+type route struct {
+	*rig
+	roundTrip atomic.Int64
+}
+
+func newRoute(t *testing.T, roundTrip time.Duration) *route {
+	t.Helper()
+	r := &route{}
+	r.setRoundTrip(roundTrip)
+	r.rig = serve(t, &fake{handle: func(_ int, conn net.Conn, _ []string) string {
+		time.AfterFunc(time.Duration(r.roundTrip.Load()), func() { _, _ = io.WriteString(conn, ":1\r\n") })
+		return ""
+	}}).rig(t)
+	r.mustCall(t, renew())
+	return r
+}
+
+func (r *route) setRoundTrip(d time.Duration) { r.roundTrip.Store(int64(d)) }
+
+// offer starts n acquisitions with a pause after each, and returns how many succeeded in time.
+func (r *route) offer(n int, pause time.Duration) int {
+	var granted atomic.Int64
+	count := pool.ReceiverFunc(func(_ int, result pool.Result) {
+		if result.Err == nil {
+			granted.Add(1)
+		}
+	})
+	for range n {
+		r.send(count, acquire("key", "token"))
+		time.Sleep(pause)
+	}
+	time.Sleep(2 * timeout)
+	return int(granted.Load())
+}
+
+func TestTheWindowGrowsForADistantNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoute(t, timeout*4/10)
+		assert.Equal(t, 2000, r.offer(2000, timeout/250))
+	})
+}
+
+func TestTheWindowFollowsARouteThatHasBecomeLonger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoute(t, timeout/100)
+		r.setRoundTrip(timeout * 4 / 10)
+		r.offer(8000, timeout/100)
+		assert.Equal(t, 500, r.offer(500, timeout/100))
+	})
+}
+
+func TestTenSecondsAfterAStallAPoolDoesAsWellAsANewOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip, burst = timeout * 3 / 10, 150
+		require.Equal(t, burst, newRoute(t, roundTrip).offer(burst, 0))
+		r := newRoute(t, roundTrip)
+		r.setRoundTrip(timeout * 3 / 2)
+		for range 3 {
+			require.Zero(t, r.offer(10, 0))
+		}
+		r.setRoundTrip(roundTrip)
+		time.Sleep(10 * time.Second)
+		assert.Equal(t, burst, r.offer(burst, 0))
+	})
+}
