@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/pool"
 )
 
 // Pauses between two tries to clean up on a node that does not answer, or that may still execute an older command.
@@ -18,25 +19,61 @@ const (
 // kernel gives up sending after about 15 minutes.
 const maxDoubt = 15 * time.Minute
 
-// maxLeftovers bounds the memory for what could not be deleted yet, for each node.
+// maxLeftovers bounds the memory for what could not be deleted yet, for each node that fails.
 const maxLeftovers = 1 << 14
 
-// cleanup releases locks again on nodes where that has not succeeded, until nothing of them is left there: one
-// command at a time for each node. Only Close waits for it, and no caller's context reaches it.
+// maxRetries bounds the retries in flight to one node, so that renewals find room in its pool.
+const maxRetries = 1 << 12
+
+// cleanup releases locks again on nodes where that has not succeeded, until nothing of them is left
+// there. Only Close waits for it, and no caller's context reaches it.
 type cleanup struct {
 	mu        sync.Mutex // guards what follows; taken with that of a lock held, never the other way round
-	awaited   int        // what close waits for: Do, Release, replies to releases, and leftovers without a minimum hold
+	awaited   int        // what close waits for: Do, Release, replies to releases, and most leftovers
 	leftovers map[place]*leftover
-	nodes     [lease.MaxNodes]struct {
-		leftovers int
-		ready     []*leftover // to be released now
-		busy      bool        // one of them is being released
-		// A node that cannot be reached is left alone for a growing pause.
-		pause time.Duration
-		rest  *time.Timer // nil when the pause is over
+	nodes     [lease.MaxNodes]cleanupQueue
+	closed    bool
+
+	// These are made by close.
+	empty    chan struct{} // closed when nothing is awaited
+	progress chan struct{} // signals that a node has deleted keys, and has more to delete
+}
+
+// cleanupQueue paces the retries for one node.
+type cleanupQueue struct {
+	leftovers int
+	ready     []*leftover // to be released now
+	inFlight  int         // retries without a result
+	extra     int         // how many may be in flight besides the first
+	// workingUntil is two node timeouts after the last release that succeeded.
+	workingUntil time.Duration
+
+	// A node that cannot be reached is left alone for a growing pause.
+	pause time.Duration
+	rest  *time.Timer // nil when the pause is over
+}
+
+// retried takes the result of a retry. The number in flight doubles with each round trip while
+// retries get work done. It falls when they only repeat a question, or queue ahead of renewals.
+func (q *cleanupQueue) retried(o *leftover, now time.Duration, r lease.Result) {
+	l := o.lock.locker
+	useful := o.lock.lease.Clean(o.node) || r != lease.Failed && o.pause == minCleanupPause
+	queued := now-o.sent > l.node.Timeout/4 && l.pools[o.node].Stat().Waiting > 0
+	q.inFlight--
+	if useful && !queued && len(q.ready) > 0 {
+		q.extra = min(q.extra+1, maxRetries-1)
+	} else {
+		q.extra = max(q.extra-1, 0)
 	}
-	closed bool
-	empty  chan struct{} // closed when nothing is awaited; made by close
+}
+
+// backlogged reports whether a release that was not sent has only found no room: the node is
+// healthy, is being connected with calls waiting, or executes releases although its replies are late.
+func (q *cleanupQueue) backlogged(s pool.Stat, now time.Duration) bool {
+	if s.State == pool.Suspect {
+		return s.InFlight+s.Waiting > 0 && now < q.workingUntil
+	}
+	return s.State == pool.Up || s.Waiting > 0
 }
 
 // place is where keys may be left: a lock has at most one leftover on a node.
@@ -48,8 +85,9 @@ type place struct {
 // leftover is a lock that has ended, and may have keys on a node.
 type leftover struct {
 	place
-	minHold bool          // still runs, so close does not wait
+	awaited bool          // by close, which does not wait for a failing node within the minimum hold
 	since   time.Duration // when the node was first seen not to be clean
+	sent    time.Duration // when the last retry began
 	pause   time.Duration
 }
 
@@ -79,15 +117,14 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	q := &c.nodes[node]
 	o := c.leftovers[place{k, node}]
 	if o != nil {
-		q.busy = false
+		q.retried(o, now, r)
 	}
 	if len(q.ready) > 0 { // they have waited for this reply
 		k.out.toClean |= 1 << node
 	}
 	reached := r != lease.Unsent && r != lease.Unknown
-	if reached && q.rest != nil {
-		q.rest.Stop()
-		q.pause, q.rest = 0, nil
+	if reached {
+		c.reachedLocked(k, node, now)
 	}
 	switch {
 	case k.lease.Clean(node):
@@ -97,18 +134,21 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 		return
 	case o == nil:
 		o = &leftover{place: place{k, node}, since: now, pause: minCleanupPause}
-		if q.leftovers >= maxLeftovers {
+		// A release that only found no room is never dropped. These cannot pile up, since a pool
+		// sends no acquisition while releases wait.
+		deferred := r == lease.Unsent && q.backlogged(k.locker.pools[node].Stat(), now)
+		if q.leftovers >= maxLeftovers && !deferred {
 			o.observeLocked(now, false)
 			return
 		}
 		q.leftovers++
-		if o.minHold = k.lease.Keep > now; !o.minHold {
+		if o.awaited = deferred || k.lease.Keep <= now; o.awaited {
 			c.awaited++
 		}
 		c.leftovers[o.place] = o
 	}
 	if !reached {
-		q.ready = append(q.ready, o)
+		q.ready, q.extra = append(q.ready, o), 0
 		if q.rest == nil {
 			q.pause = min(max(2*q.pause, minCleanupPause), maxCleanupPause)
 			q.rest = c.after(q.pause, func() { q.rest = nil }, node)
@@ -117,6 +157,25 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	}
 	o.pause = min(2*o.pause, maxCleanupPause)
 	c.after(o.pause, func() { q.ready = append(q.ready, o) }, node)
+}
+
+// reachedLocked ends the backoff of a node that has replied to a release, and notes its progress.
+func (c *cleanup) reachedLocked(k *Lock, node int, now time.Duration) {
+	q := &c.nodes[node]
+	if q.rest != nil {
+		q.rest.Stop()
+	}
+	q.pause, q.rest = 0, nil
+	if !k.lease.Clean(node) {
+		return
+	}
+	q.workingUntil = now + 2*k.locker.node.Timeout
+	if c.progress != nil && (len(q.ready) > 0 || k.locker.pools[node].Stat().InFlight > 0) {
+		select {
+		case c.progress <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // after does something to the queue of a node after a pause, with the mutex held, and then goes on with the node.
@@ -132,9 +191,8 @@ func (c *cleanup) after(pause time.Duration, do func(), node int) *time.Timer {
 
 func (c *cleanup) next(nodes lease.Set) {
 	for node := range nodes.All {
-		o := c.take(node)
-		for o != nil && !c.release(o) {
-			o = c.take(node)
+		for o := c.take(node); o != nil; o = c.take(node) {
+			c.release(o)
 		}
 	}
 }
@@ -143,33 +201,33 @@ func (c *cleanup) take(node int) *leftover {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := &c.nodes[node]
-	if c.closed || q.busy || q.rest != nil || len(q.ready) == 0 {
+	if c.closed || q.inFlight > q.extra || q.rest != nil || len(q.ready) == 0 {
 		return nil
 	}
 	o := q.ready[0]
 	q.ready[0] = nil // or a lock would stay in memory
 	q.ready = q.ready[1:]
-	q.busy = true
+	q.inFlight++
 	return o
 }
 
-// release releases a leftover again. It returns false if nothing was sent: the keys have ended with their TTL.
-func (c *cleanup) release(o *leftover) bool {
-	k, sent := o.lock, false
+// release releases a leftover again, or forgets it if the keys have ended with their TTL.
+func (c *cleanup) release(o *leftover) {
+	k := o.lock
 	k.step(func(now time.Duration) {
 		k.endDoubtsLocked(now, 1<<o.node)
 		command := k.lease.Retry(now, o.node)
-		if sent = command.To != 0; sent {
+		if command.To != 0 {
+			o.sent = now
 			k.sendLocked(now, command)
 			return
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.nodes[o.node].busy = false
+		c.nodes[o.node].inFlight--
 		c.removeLocked(o, now, false)
 		c.checkLocked()
 	})
-	return sent
 }
 
 // endDoubtsLocked tells the lease which nodes will not execute commands that were lost: they are other servers by now,
@@ -195,7 +253,7 @@ func (c *cleanup) removeLocked(o *leftover, now time.Duration, deleted bool) {
 	}
 	delete(c.leftovers, o.place)
 	c.nodes[o.node].leftovers--
-	if !o.minHold {
+	if o.awaited {
 		c.awaited--
 	}
 	o.observeLocked(now, deleted)
@@ -222,17 +280,23 @@ func (c *cleanup) checkLocked() {
 	}
 }
 
-// close waits until nothing is left over, for as long as bound at the most.
-func (c *cleanup) close(bound time.Duration) {
-	empty := make(chan struct{})
+// close waits until nothing is left over, or no node has made progress for as long as patience.
+// Progress is finite: each lock counts once for each node, and there are no new locks.
+func (c *cleanup) close(patience time.Duration) {
+	empty, progress := make(chan struct{}), make(chan struct{}, 1)
 	c.mu.Lock()
-	c.empty = empty
+	c.empty, c.progress = empty, progress
 	c.checkLocked()
 	c.mu.Unlock()
 
-	select {
-	case <-empty:
-	case <-time.After(bound):
+	for waiting := true; waiting; {
+		select {
+		case <-progress:
+		case <-empty:
+			waiting = false
+		case <-time.After(patience):
+			waiting = false
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -171,6 +171,28 @@ func TestUndoingOfManyLocksIsBoundedInTime(t *testing.T) {
 	})
 }
 
+func TestLocksReleasedInAnOutageAreFreeWithinAFewRoundTrips(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const roundTrip = 150 * time.Millisecond
+		c := newCluster(t, 1)
+		l, node := newLocker(t, c, redlock.WithTTL(time.Hour)), c.Node(0)
+		locks := make([]*redlock.Lock, 100)
+		for i := range locks {
+			locks[i] = acquired(t, l, fmt.Sprint(job, i))
+		}
+		node.Stop()
+		for _, k := range locks {
+			requireOutcome(t, k.Release(t.Context()), redlock.ErrNoQuorum)
+		}
+		node.SetReplyDelay(roundTrip)
+		require.NoError(t, node.Restart())
+		require.Len(t, node.Keys(), len(locks))
+		time.Sleep(3*time.Second + 10*roundTrip) // the backoff and the handshake come first
+		require.Empty(t, node.Keys())
+		require.Zero(t, l.CleanupsPending())
+	})
+}
+
 // A node that is well, and denies having the key, is not asked for ever.
 func TestUndoingOfADoubtfulVoteEndsWithTheTTL(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
@@ -350,5 +372,18 @@ func TestANodeThatHangsIsReportedAndSoonUsedAgain(t *testing.T) {
 		require.Equal(t, pool.Up, l.Nodes()[2].State)
 		requireFree(t, c, job)
 		requireHolders(t, c, acquired(t, l, job), 3)
+	})
+}
+
+func TestTheLeftoversOfAFailedNodeAreBounded(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		k := acquired(t, l, job)
+		l.ExhaustLeftovers(0)
+		c.Node(0).Stop()
+		time.Sleep(3 * redlock.DefaultNodeTimeout)
+		requireOutcome(t, k.Release(t.Context()), redlock.ErrNoQuorum)
+		require.Zero(t, l.CleanupsPending())
 	})
 }

@@ -2,6 +2,9 @@ package redlock_test
 
 import (
 	"context"
+	"fmt"
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestShutdownLetsTheWorkInDoFinishUnderItsLock(t *testing.T) {
@@ -73,5 +77,62 @@ func TestShutdownClosesWhenItsContextEnds(t *testing.T) {
 		requireShape(t, err)
 		requireOutcome(t, <-result, redlock.ErrClosed)
 		requireFree(t, c, job)
+	})
+}
+
+// A throttledConn reads one byte each millisecond while on is set.
+type throttledConn struct {
+	net.Conn
+	on *atomic.Bool
+}
+
+func (c throttledConn) Read(p []byte) (int, error) {
+	if c.on.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	return c.Conn.Read(p[:1])
+}
+
+// busyLocker returns a Locker with more calls of Do than its node can release in four node timeouts.
+func busyLocker(t *testing.T, opts ...redlock.LockOption) (*redlock.Locker, *redlocktest.Node) {
+	t.Helper()
+	const locks = 700
+	c := newCluster(t, 1)
+	var throttled atomic.Bool
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.Dial(ctx, network, addr)
+		return throttledConn{conn, &throttled}, err
+	}
+	l := newLocker(t, c, redlock.WithTTL(time.Hour), redlock.WithDialer(dial))
+	work := func(ctx context.Context, _ *redlock.Lock) error { <-ctx.Done(); return nil }
+	for i := range locks {
+		go func() { assert.NoError(t, l.Do(t.Context(), fmt.Sprint(job, i), work, opts...)) }()
+		synctest.Wait()
+	}
+	require.Len(t, c.Node(0).Keys(), locks)
+	throttled.Store(true)
+	return l, c.Node(0)
+}
+
+func TestShutdownLeavesNoKeysOnASlowNodeHoweverManyLocksThereAre(t *testing.T) {
+	for _, minHold := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			l, node := busyLocker(t, redlock.WithMinHold(minHold))
+			l.ExhaustLeftovers(0)
+			require.NoError(t, l.Shutdown(t.Context()))
+			time.Sleep(2 * minHold)
+			require.Empty(t, node.Keys())
+		})
+	}
+}
+
+func TestShutdownGivesUpOnANodeThatStopsMakingProgress(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const stopsAfter = 3 * redlock.DefaultNodeTimeout
+		l, node := busyLocker(t)
+		time.AfterFunc(stopsAfter, node.Stop)
+		elapsed := took(func() { require.NoError(t, l.Shutdown(t.Context())) })
+		require.Greater(t, elapsed, stopsAfter+redlock.DefaultNodeTimeout)
+		require.Less(t, elapsed, stopsAfter+3*redlock.DefaultNodeTimeout)
 	})
 }

@@ -1,0 +1,8 @@
+package redlock
+
+// ExhaustLeftovers spares a test the thousands of locks that it takes to reach maxLeftovers.
+func (l *Locker) ExhaustLeftovers(node int) {
+	l.cleanup.mu.Lock()
+	defer l.cleanup.mu.Unlock()
+	l.cleanup.nodes[node].leftovers += maxLeftovers
+}
