@@ -42,9 +42,10 @@ type cleanup struct {
 // cleanupQueue paces the retries for one node.
 type cleanupQueue struct {
 	leftovers int
-	ready     []*leftover // to be released now
-	inFlight  int         // retries without a result
-	extra     int         // how many may be in flight besides the first
+	ready     []*leftover   // to be released now
+	inFlight  int           // retries without a result
+	extra     int           // how many may be in flight besides the first
+	base      time.Duration // the shortest round trip since retries last went one at a time
 	// workingUntil is two node timeouts after the last release that succeeded.
 	workingUntil time.Duration
 
@@ -56,9 +57,12 @@ type cleanupQueue struct {
 // retried takes the result of a retry. The number in flight doubles with each round trip while
 // retries get work done. It falls when they only repeat a question, or queue ahead of renewals.
 func (q *cleanupQueue) retried(o *leftover, now time.Duration, r lease.Result) {
-	l := o.lock.locker
+	took := now - o.sent
+	if q.extra == 0 || took < q.base {
+		q.base = took
+	}
 	useful := o.lock.lease.Clean(o.node) || r != lease.Failed && o.pause == minCleanupPause
-	queued := now-o.sent > l.node.Timeout/4 && l.pools[o.node].Stat().Waiting > 0
+	queued := took > q.base+o.lock.locker.node.Timeout/4
 	q.inFlight--
 	if useful && !queued && len(q.ready) > 0 {
 		q.extra = min(q.extra+1, maxRetries-1)

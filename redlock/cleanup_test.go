@@ -187,7 +187,7 @@ func TestLocksReleasedInAnOutageAreFreeWithinAFewRoundTrips(t *testing.T) {
 		node.SetReplyDelay(roundTrip)
 		require.NoError(t, node.Restart())
 		require.Len(t, node.Keys(), len(locks))
-		time.Sleep(3*time.Second + 10*roundTrip) // the backoff and the handshake come first
+		time.Sleep(2*time.Second + 10*roundTrip) // the backoff and the handshake come first
 		require.Empty(t, node.Keys())
 		require.Zero(t, l.CleanupsPending())
 	})
