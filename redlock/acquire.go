@@ -180,6 +180,8 @@ func (e *QuorumError) describeHolders(refusals []scripts.Acquired, pending int) 
 // holder keeps the lock. Nodes that had replied have restarted the TTL, with the TTL of this call.
 //
 // A late command of the previous holder can set a key after the new holder's release. That key ends with its TTL.
+// So does a key that the previous holder adds, during the new holder's minimum hold, on a node that
+// lacked it.
 func (l *Locker) Resume(ctx context.Context, names []string, token string, opts ...LockOption) (*Lock, error) {
 	t, err := l.begin(ctx, "renew", slices.Clone(names), opts)
 	if err != nil {

@@ -11,12 +11,13 @@ import (
 
 // renewals is what a lock knows about its renewals. The lock's mutex guards it.
 type renewals struct {
-	renewal  *request      // the latest
+	renewal  *request      // the latest, or a later check (see spreadLocked)
 	failure  error         // why a renewal failed, until a quorum has granted that one or a later one
 	failedAt time.Duration // when that renewal began
 	retryAt  time.Duration // the end of the backoff after it
 	interval time.Duration // how old the promises of a quorum get before they are renewed
 	renewAt  time.Duration // when the timer begins the next renewal
+	spread   spreading
 }
 
 // Renew restarts the TTL on a quorum of nodes. Concurrent calls share one renewal.
@@ -48,12 +49,18 @@ func (k *Lock) Renew(ctx context.Context) error {
 // renewLocked returns the renewal that is under way, or begins one.
 func (k *Lock) renewLocked(now time.Duration) *request {
 	if k.renewal == nil || k.renewal.settled {
-		now = max(now, k.lease.Began+1) // the lease tells renewals apart by their time
-		k.renewal = k.newRequest("renew", now)
-		k.endDoubtsLocked(now, lease.Everywhere)
+		now = k.newRenewalLocked(now)
 		k.sendLocked(now, k.lease.Renew(now))
 	}
 	return k.renewal
+}
+
+// newRenewalLocked makes the request for a renewal or a check, and returns when that begins.
+func (k *Lock) newRenewalLocked(now time.Duration) time.Duration {
+	now = max(now, k.lease.Began+1) // the lease tells renewals apart by their time
+	k.renewal = k.newRequest("renew", now)
+	k.endDoubtsLocked(now, lease.Everywhere)
+	return now
 }
 
 // renewsLocked reports whether the next renewal is the timer's to begin.
@@ -98,6 +105,7 @@ const retriesPerTTL = 40
 // also schedules what comes next.
 func (k *Lock) settleRenewalLocked(now time.Duration) *request {
 	defer k.scheduleLocked()
+	k.scheduleSpreadLocked()
 	r := k.renewal
 	if r == nil || r.settled {
 		return nil

@@ -41,6 +41,7 @@ type config struct {
 	alone      bool  // one client, and everybody else: where it has no key there may be one of theirs, or not, at any time
 	deep       int   // a renewal begins while so many commands may be under way to a node
 	renews     bool
+	checks     bool // with renews, locks are also checked
 	lost       int  // so many connections at a time have late commands
 	restarts   bool // nodes restart, which ends their connections
 	forgets    bool // nodes lose the keys, and then grant none until what they may have lost is over (the restart guard)
@@ -74,7 +75,8 @@ type msg struct {
 	op     Op
 	result Result // 0: not executed yet
 	number uint8
-	until  int8 // At+TTL, from now
+	until  int8 // At+TTL, from now; a check counts with the TTL of the lock
+	check  bool
 	ttl    int8
 }
 
@@ -177,6 +179,9 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 			continue
 		}
 		m := msg{op: cmd.Op, number: uint8(cmd.Number), until: int8(cmd.At + cmd.TTL - now), ttl: int8(cmd.TTL)}
+		if m.check = cmd.isCheck(); m.check {
+			m.until += x.ttl
+		}
 		l := &w.site[n].link[c]
 		i := l.len()
 		if i == len(l.q) {
@@ -221,6 +226,8 @@ func (x *explorer) run(s *site, c int, m *msg) {
 		if m.ttl == 0 {
 			s.owner, s.left = 0, 0
 		}
+		m.result = Done
+	case m.check:
 		m.result = Done
 	case m.op == Confirm:
 		m.result = Taken
@@ -313,6 +320,7 @@ func (x *explorer) tick(w *world, c int) {
 		s := &w.site[n]
 		pass(&l.Nodes[n].Until)
 		pass(&l.Nodes[n].Missed)
+		pass(&l.Nodes[n].Checked)
 		for i := range s.link[c].len() {
 			s.link[c].q[i].until--
 		}
@@ -362,6 +370,8 @@ func (x *explorer) settle(w *world) {
 			}
 			s.denied[c] = s.denied[c] && l.Phase != Ended
 			past(&node.Until, 0)
+			past(&node.Checked, 0)
+			node.Lacks = false // the explorer checks at any time
 			if node.Missed != 0 {
 				past(&node.Missed, now)
 			}
@@ -568,6 +578,9 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 		}
 		if x.renews && most <= x.deep && !l.Resuming {
 			step("renews:", c, -1, func(w *world) { x.post(w, c, w.lease[c].Renew(now)) })
+			if x.checks {
+				step("checks:", c, -1, func(w *world) { x.post(w, c, w.lease[c].Check(now)) })
+			}
 		}
 		if l.Phase == Held && l.Deadline() <= now {
 			step("sees that its lock has expired:", c, -1, func(w *world) { w.lease[c].Tick(now) })
@@ -697,6 +710,9 @@ func (x *explorer) hear(w *world, c, n int) {
 		w.site[n].denied[c] = m.result != Done
 	}
 	cmd := Command{Op: m.op, At: now + time.Duration(m.until-m.ttl), TTL: time.Duration(m.ttl)}
+	if m.check {
+		cmd.At -= time.Duration(x.ttl)
+	}
 	reply := Reply{Result: m.result}
 	if x.fencing && m.result == Done && (m.op == Acquire || m.op == Resume) {
 		reply.Number = uint64(m.number)
@@ -923,6 +939,8 @@ var configs = []config{
 	{name: "one-keep", about: "minimum hold", ttl: 2, alone: true, renews: true, keeps: 1},
 	{name: "one-resend", about: "NOSCRIPT: commands are sent again", ttl: 2, alone: true, renews: true, resends: true},
 	{name: "one-break", about: "somebody deletes the keys", ttl: 3, alone: true, breaks: true, renews: true},
+	{name: "one-check", about: "checks, and the refills after them", ttl: 3, alone: true, renews: true, checks: true},
+	{name: "one-check-break", about: "and somebody deletes the keys", ttl: 3, alone: true, breaks: true, renews: true, checks: true},
 	{name: "one-resume", about: "another process takes over", ttl: 2, alone: true, resumes: true, renews: true},
 	{name: "one-lost", about: "connections are lost, commands come late", ttl: 2, alone: true, lost: 1},
 	{name: "one-lost-keep", about: "and a minimum hold", ttl: 2, alone: true, lost: 1, keeps: 1},

@@ -59,7 +59,7 @@ type Op uint8
 const (
 	Acquire Op = iota + 1 // set the keys if all are free; draw a fencing number
 	Resume                // renew the keys if all hold the token; draw a fencing number
-	Renew                 // renew the keys if all hold the token
+	Renew                 // renew the keys if all hold the token; with a TTL of 0, only check that
 	Refill                // set the keys again, on a node that lost them, if none is taken
 	Confirm               // raise the fencing counter to Number if the keys hold the token
 	Release               // delete the keys that hold the token, or let them expire after TTL
@@ -73,6 +73,8 @@ type Command struct {
 	TTL    time.Duration // of the keys
 	Number uint64        // the fencing number, of Refill and Confirm
 }
+
+func (c Command) isCheck() bool { return c.Op == Renew && c.TTL == 0 }
 
 // Result is what became of a command on one node.
 type Result uint8
@@ -110,8 +112,10 @@ type Node struct {
 	Keys    Keys
 	Pending bool          // the attempt waits for its answer
 	Voted   bool          // it has voted for Number, by returning it or by raising its counter to it
+	Lacks   bool          // it has not got the keys, for a reason that may pass: see [Lease.Lacking]
 	Until   time.Duration // it has promised to keep the keys until then; 0: no promise
-	Missed  time.Duration // what Until would be, had the keys not been missing; 0: they were not
+	Missed  time.Duration // what Until would be, had it renewed the keys when they were missing or taken; 0: they were not
+	Checked time.Duration // what Until would be, had it renewed the keys when a check found them; 0: none did
 	Server  uint64        // that has promised or refused it last; 0: unknown
 }
 
@@ -138,7 +142,7 @@ type Lease struct {
 	Released bool          // Release was called: the keys are being deleted
 	Resuming bool          // the keys belong to the previous holder, until Accept
 	Number   uint64        // the fencing number, final when Held; 0 without fencing
-	Began    time.Duration // when the nodes were last asked to grant or renew the lock
+	Began    time.Duration // when the nodes were last asked to grant, renew or check the lock
 	Keep     time.Duration // the end of the minimum hold, if the lock was released before it
 	KeysEnd  time.Duration // when the keys of an ended lease have expired, unless a late command sets one
 	Nodes    [MaxNodes]Node
@@ -193,6 +197,23 @@ func (l *Lease) Renew(now time.Duration) Command {
 	}
 	l.Began = now
 	return Command{Op: Renew, To: l.where(all), At: now, TTL: l.TTL}
+}
+
+// Check is a Renew that prolongs nothing. If a quorum still has the keys, the other nodes are
+// refilled until the present deadline.
+func (l *Lease) Check(now time.Duration) Command {
+	c := l.Renew(now)
+	c.TTL = 0
+	return c
+}
+
+// Lacking returns the nodes that are worth a Check: those where another token had the keys, and
+// those that never got the attempt. A node that fails is left to the renewals.
+func (l *Lease) Lacking() Set {
+	if l.NoRefill {
+		return 0
+	}
+	return l.where(func(n Node) bool { return n.Lacks })
 }
 
 // Tick ends the lease if its deadline has passed. Accept, Renew, Release, TimedOut and Answer begin with it.
@@ -293,6 +314,7 @@ func (l *Lease) Answer(now time.Duration, node int, c Command, r Reply) Command 
 	}
 	l.promise(n, c, r)
 	l.vote(n, c, r)
+	n.noteLack(c, r)
 	return l.decide(now)
 }
 
@@ -343,17 +365,30 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 		return
 	}
 	if r.Result <= Taken && n.Server != r.Server {
-		n.Until, n.Server = 0, r.Server
+		n.Until, n.Checked, n.Server = 0, 0, r.Server
 	}
 	until := c.At + c.TTL - l.Drift
-	switch r.Result {
-	case Done:
+	ifRenewed := c.At + l.TTL - l.Drift
+	switch {
+	case r.Result == Done && c.isCheck():
+		n.Checked, n.Missed = max(n.Checked, ifRenewed), 0
+	case r.Result == Done:
 		n.Until, n.Missed = max(n.Until, until), 0
-	case Missing:
-		n.Until, n.Missed = 0, until
-	case Taken:
-		n.Until, n.Missed = 0, 0
-	case Failed, Unsent, Unknown: // earlier promises hold
+	case r.Result == Missing, r.Result == Taken && c.Op == Renew: // a rival's key may be gone before the refill
+		n.Until, n.Checked, n.Missed = 0, 0, ifRenewed
+	case r.Result == Taken:
+		n.Until, n.Checked, n.Missed = 0, 0, 0
+	default: // earlier promises hold
+	}
+}
+
+// noteLack keeps [Lease.Lacking] up to date.
+func (n *Node) noteLack(c Command, r Reply) {
+	switch {
+	case r.Result == Taken, r.Result == Unsent && c.Op == Acquire:
+		n.Lacks = true
+	case r.Result == Done, r.Result == Failed, c.Op == Refill:
+		n.Lacks = false
 	}
 }
 
@@ -410,7 +445,7 @@ func (l *Lease) confirm(now time.Duration) Command {
 	return Command{Op: Confirm, To: to, At: now, Number: l.Number}
 }
 
-// refill sets the keys again on nodes that lost them, after a quorum has renewed the
+// refill sets the keys on nodes that lack them, after a quorum has renewed or checked the
 // others: otherwise it could bring back a lock whose keys were deleted on purpose. The
 // new keys last no longer than those of the quorum, so a refill never acts as a renewal.
 //
@@ -419,11 +454,15 @@ func (l *Lease) refill(now time.Duration) Command {
 	if l.Resuming || l.NoRefill {
 		return Command{}
 	}
-	deadline := l.Deadline()
 	to := l.where(func(n Node) bool {
-		return n.Missed != 0 && n.Missed <= deadline && (n.Keys == Free || n.Keys == Maybe)
+		return n.Missed != 0 && l.seenSince(n.Missed) && (n.Keys == Free || n.Keys == Maybe)
 	})
-	return l.set(Command{Op: Refill, To: to, At: now, TTL: deadline + l.Drift - now, Number: l.Number})
+	return l.set(Command{Op: Refill, To: to, At: now, TTL: l.Deadline() + l.Drift - now, Number: l.Number})
+}
+
+// seenSince reports whether a quorum had the keys in the round in which a node missed them, or later.
+func (l *Lease) seenSince(missed time.Duration) bool {
+	return l.count(func(n Node) bool { return max(n.Until, n.Checked) >= missed }) >= l.quorum()
 }
 
 // set notes that a command sets keys, and returns it.

@@ -82,6 +82,7 @@ func acquireOnly(effect Effect, when string, keys []string, token string, ttl ti
 }
 
 // Renew begins the TTL of the keys anew, if all of them hold the token, and that of the counters.
+// With a ttl of 0 it gives the same reply, and changes nothing.
 func Renew(keys []string, token string, ttl time.Duration, fencing Fencing) *Call {
 	args := []any{token, ttl.Milliseconds(), fencing.TTL.Milliseconds()}
 	if fencing.Least == 0 {

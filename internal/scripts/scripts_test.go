@@ -454,6 +454,12 @@ func TestRenew(t *testing.T) {
 			then:  state{"a": mine + " for 1h0m0s"},
 		},
 		{
+			name:  "only checks with a TTL of 0",
+			given: state{"a": mine + " for 10m0s", "b": mine + " for ever"},
+			call:  func(k keys) *scripts.Call { return scripts.Renew(k("a", "b"), mine, 0, scripts.Fencing{}) },
+			want:  scripts.Ours,
+		},
+		{
 			name: "does not revive a key that is gone",
 			call: renew("a"),
 			want: scripts.Missing,

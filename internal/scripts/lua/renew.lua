@@ -1,7 +1,7 @@
 -- renew: begin the TTL anew, only if every key holds the token.
 --
 -- KEYS  the lock keys; with fencing, as many counter keys behind them
--- ARGV  1 token, 2 TTL in ms, 3 (with fencing) TTL of the counters in ms
+-- ARGV  1 token, 2 TTL in ms (0: only check, and change nothing), 3 (with fencing) TTL of the counters in ms
 -- Reply 1 renewed, 0 a key is missing, -1 a key holds something else
 --
 -- PEXPIRE rather than SET: it works on a node that is out of memory. A TTL is
@@ -18,6 +18,7 @@ for i = 1, n do
   end
 end
 if missing then return 0 end
+if ARGV[2] == '0' then return 1 end
 
 for i = 1, #KEYS do
   local ttl = i > n and ARGV[3] or ARGV[2]
