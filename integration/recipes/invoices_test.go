@@ -1,0 +1,119 @@
+//go:build unix
+
+package recipes_test
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/integration/proxy"
+)
+
+// buildInvoices builds the README's first program with the job in testdata/invoices.go. Its only
+// change to the program is that the addresses come from the arguments.
+func buildInvoices(t *testing.T) (program string) {
+	t.Helper()
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindStringSubmatch(string(readme))
+	require.NotNil(t, found, "README.md has no program")
+	before, after, ok := strings.Cut(found[1], `[]string{"redis1:6379", "redis2:6379", "redis3:6379"}`)
+	require.True(t, ok, "the program has other addresses")
+	job, err := os.ReadFile("testdata/invoices.go")
+	require.NoError(t, err)
+
+	dir := t.TempDir()
+	mainFile, jobFile := filepath.Join(dir, "main.go"), filepath.Join(dir, "job.go")
+	require.NoError(t, os.WriteFile(mainFile, []byte(before+"nodeAddrs()"+after), 0o600))
+	require.NoError(t, os.WriteFile(jobFile, job, 0o600))
+	program = filepath.Join(dir, "invoices")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, mainFile, jobFile).CombinedOutput()
+	require.NoError(t, err, string(out))
+	return program
+}
+
+// raceForInvoices starts three replicas at the same moment, and returns them with their combined
+// output. The first is near nodes 0 and 1, and the others are near node 2, so the votes usually
+// split and the winner starts with only two keys.
+func raceForInvoices(t *testing.T, program string, c *nodes.Cluster) (replicas []*exec.Cmd, output *bufio.Reader) {
+	t.Helper()
+	printed, stdout, err := os.Pipe()
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, printed.Close()) })
+	require.NoError(t, printed.SetReadDeadline(time.Now().Add(eventually)))
+	stdin, start, err := os.Pipe()
+	require.NoError(t, err)
+
+	output = bufio.NewReader(printed)
+	for _, distant := range [][]int{{2}, {0, 1}, {0, 1}} {
+		network := proxy.Front(t, c.Addrs())
+		for _, node := range distant {
+			network[node].Latency(10*time.Millisecond, 0)
+		}
+		cmd := exec.CommandContext(t.Context(), program, network.Addrs()...)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, t.Output()
+		require.NoError(t, cmd.Start())
+		t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test's context has killed it.
+		replicas = append(replicas, cmd)
+		requireLine(t, output, "ready")
+	}
+	for _, end := range []*os.File{stdout, stdin, start} {
+		require.NoError(t, end.Close())
+	}
+	return replicas, output
+}
+
+func requireLine(t *testing.T, r *bufio.Reader, want string) {
+	t.Helper()
+	line, err := r.ReadString('\n')
+	require.NoError(t, err)
+	require.Equal(t, want+"\n", line)
+}
+
+func TestTheProgramOfTheREADMEKeepsItsLockThroughTheLossOfANode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the job outlasts a TTL of ten seconds")
+	}
+	kind, err := nodes.Backend()
+	require.NoError(t, err)
+	if kind == nodes.Embedded {
+		require.NotEqual(t, "true", os.Getenv("CI"), "CI needs real nodes")
+		t.Skip("real nodes need redis-server or Docker")
+	}
+	t.Parallel()
+	program := buildInvoices(t)
+	for name, lose := range map[string]func(*nodes.Node){"it dies": (*nodes.Node).Kill, "it hangs": (*nodes.Node).Pause} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := nodes.Start(t, 3)
+			replicas, output := raceForInvoices(t, program, c)
+			requireLine(t, output, "sending")
+
+			// The winner needs a moment to reach the node that a rival had. The fault still comes
+			// before the first regular renewal, which would restore that key in any case.
+			time.Sleep(1500 * time.Millisecond)
+			voter := slices.IndexFunc(c.Nodes(), func(n *nodes.Node) bool { return slices.Contains(n.Keys(), "invoices") })
+			require.NotEqual(t, -1, voter, "no node has the lock")
+			lose(c.Node(voter))
+
+			rest, err := io.ReadAll(output)
+			require.NoError(t, err)
+			assert.Equal(t, "sent\n", string(rest), "the job must finish, and no other replica may begin it")
+			for i, cmd := range replicas {
+				assert.NoError(t, cmd.Wait(), "replica %d", i)
+			}
+		})
+	}
+}
