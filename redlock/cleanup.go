@@ -130,6 +130,10 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	if reached {
 		c.reachedLocked(k, node, now)
 	}
+	deferred := r == lease.Unsent && q.backlogged(k.locker.pools[node].Stat(), now)
+	if deferred {
+		q.pause = 0 // a backoff could outlast the patience of close
+	}
 	switch {
 	case k.lease.Clean(node):
 		c.removeLocked(o, now, true)
@@ -138,10 +142,10 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 		return
 	case o == nil:
 		o = &leftover{place: place{k, node}, since: now, pause: minCleanupPause}
-		// A release that only found no room is never dropped. These cannot pile up, since a pool
-		// sends no acquisition while releases wait.
-		deferred := r == lease.Unsent && q.backlogged(k.locker.pools[node].Stat(), now)
-		if q.leftovers >= maxLeftovers && !deferred {
+		// Two kinds of release are never dropped, since they cannot pile up. A node that is not reached
+		// grants no more locks, and a pool sends no acquisition while releases wait for room.
+		granted := !reached && k.lease.Nodes[node].Until > now
+		if q.leftovers >= maxLeftovers && !granted && !deferred {
 			o.observeLocked(now, false)
 			return
 		}

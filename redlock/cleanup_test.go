@@ -375,15 +375,20 @@ func TestANodeThatHangsIsReportedAndSoonUsedAgain(t *testing.T) {
 	})
 }
 
-func TestTheLeftoversOfAFailedNodeAreBounded(t *testing.T) {
+func TestOnlyLeftoversThatAFailedNodeHasGrantedExceedTheBound(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
 		l.ExhaustLeftovers(0)
+		c.Node(0).Hang()
+		_, err := l.TryAcquire(t.Context(), "in doubt")
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+		time.Sleep(time.Second)
 		c.Node(0).Stop()
-		time.Sleep(3 * redlock.DefaultNodeTimeout)
-		requireOutcome(t, k.Release(t.Context()), redlock.ErrNoQuorum)
+		time.Sleep(time.Second)
 		require.Zero(t, l.CleanupsPending())
+		requireOutcome(t, k.Release(t.Context()), redlock.ErrNoQuorum)
+		require.Equal(t, 1, l.CleanupsPending())
 	})
 }
