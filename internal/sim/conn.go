@@ -43,6 +43,7 @@ var _ net.Conn = (*conn)(nil)
 // times longer than anybody waits, unless the network is steady.
 func (c *conn) latency() time.Duration {
 	d := 50*time.Microsecond + time.Duration(c.random.Int64N(int64(400*time.Microsecond)))
+	d += c.node.trips[c.client] / 2
 	if c.node.delay > 0 {
 		d += time.Duration(c.random.Int64N(int64(c.node.delay)))
 	}

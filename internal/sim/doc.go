@@ -6,7 +6,8 @@
 // compares the two call by call. A [Node] speaks RESP over connections in
 // memory, and fails in the ways that nodes and networks do: it stops and comes
 // back, hangs, loses commands or replies, and executes old bytes of connections
-// that were given up long ago.
+// that were given up long ago. It can be far from some clients, and have a
+// limited capacity.
 //
 // Everything that is random here comes from the seed of the [Cluster]: the
 // n-th packet on a client's m-th connection to a node always takes as long.

@@ -39,6 +39,7 @@ func NewCluster(n int, seed uint64) *Cluster {
 			dialed: make(map[int]uint64),
 			apart:  make(map[int]bool),
 			paused: make(map[int]bool),
+			trips:  make(map[int]time.Duration),
 		}
 		node.random = rand.New(rand.NewPCG(seed, uint64(i)))
 		node.store.offset = time.Duration(node.random.Int64N(int64(time.Second)))
@@ -115,7 +116,7 @@ func (c *Cluster) Pause(client int, on bool) {
 }
 
 // SetSteady makes every packet arrive within a millisecond, unless its node is
-// told to delay it.
+// distant or told to delay it.
 func (c *Cluster) SetSteady() {
 	for _, n := range c.nodes {
 		n.mu.Lock()
@@ -163,6 +164,7 @@ type Node struct {
 	conns  map[*conn]struct{}
 	dialed map[int]uint64 // connections so far, by client
 	calls  [scripts.Count]int
+	trips  map[int]time.Duration // what distance adds to a round trip, by client
 }
 
 // work is what arrived in one packet.
@@ -292,6 +294,14 @@ func (n *Node) SetDelay(d time.Duration) {
 	n.delay = d
 }
 
+// SetDistance adds roundTrip to every exchange between the node and a client, half in each
+// direction. Opening a connection takes one round trip.
+func (n *Node) SetDistance(client int, roundTrip time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.trips[client] = roundTrip
+}
+
 // SetEffort makes every command take the node so long, one after another, in the
 // order in which they arrived: it has a limited capacity.
 func (n *Node) SetEffort(d time.Duration) {
@@ -361,11 +371,18 @@ func reset() error { return os.NewSyscallError("read", syscall.ECONNRESET) }
 
 func (n *Node) dial(ctx context.Context, client int) (net.Conn, error) {
 	n.mu.Lock()
-	apart := n.apart[client]
+	apart, trip := n.apart[client], n.trips[client]
 	n.mu.Unlock()
-	if apart {
-		<-ctx.Done()
-		return nil, &net.OpError{Op: "dial", Net: "mem", Addr: memconn.Addr(n.addr), Err: ctx.Err()}
+	if apart || trip > 0 {
+		var answered <-chan time.Time
+		if !apart {
+			answered = time.After(trip)
+		}
+		select {
+		case <-answered:
+		case <-ctx.Done():
+			return nil, &net.OpError{Op: "dial", Net: "mem", Addr: memconn.Addr(n.addr), Err: ctx.Err()}
+		}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -5,4 +5,5 @@ package sim_test
 const (
 	fewHistories = 2000
 	fewWorlds    = 1000
+	fewFleets    = 8
 )

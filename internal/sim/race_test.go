@@ -6,4 +6,5 @@ package sim_test
 const (
 	fewHistories = 600
 	fewWorlds    = 320
+	fewFleets    = 4
 )
