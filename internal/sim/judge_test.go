@@ -26,6 +26,7 @@ type judge struct {
 	grants   map[refusal]time.Time // of the names to the client
 	lines    map[string]waiting
 	silenced map[onNode]bool     // a release has been written
+	confirms map[onNode]int      // written before the release, and not repeated after it
 	flushed  map[int]bool        // nodes that have lost their scripts
 	shared   map[string]bool     // tokens of locks that were handed on
 	forgot   []map[string]memory // by node and key: what it held last when it forgot
@@ -77,6 +78,7 @@ func newJudge(nodes int) judge {
 		grants:   make(map[refusal]time.Time),
 		lines:    make(map[string]waiting),
 		silenced: make(map[onNode]bool),
+		confirms: make(map[onNode]int),
 		flushed:  make(map[int]bool),
 		shared:   make(map[string]bool),
 		forgot:   slices.Repeat([]map[string]memory{{}}, nodes),
@@ -394,7 +396,8 @@ func (w *world) endedByClose(p *process) {
 
 // written judges what a client sends: after a release nothing that sets the
 // keys, and no renewal. (What a node has rejected because it had lost its
-// scripts is sent again, unless it grants.)
+// scripts is sent again, unless it grants.) A confirmation touches only counters, so one that was
+// in flight on a stale connection may be repeated, but no new one may be sent.
 func (w *world) written(node, client int, script *scripts.Script, _, args []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -402,6 +405,10 @@ func (w *world) written(node, client int, script *scripts.Script, _, args []stri
 	switch {
 	case script.Name == "release":
 		w.silenced[about] = true
+	case script.Name == "confirm" && !w.silenced[about]:
+		w.confirms[about]++
+	case script.Name == "confirm" && w.confirms[about] > 0:
+		w.confirms[about]--
 	case w.misled: // two connections lead to one node, and have no order
 	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && script.Name != "acquire":
 	default:
