@@ -3,15 +3,19 @@ package sim_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
+
+var traced = flag.String("trace", "", "name of a lock whose scripts a failed history of TestHeldLocksAreKept shows")
 
 // A layout describes a deployment whose clients use the default TTL and timeouts.
 type layout struct {
@@ -84,6 +88,7 @@ func playFleet(seed uint64, s scenario) *record {
 	f.cluster.SetSteady()
 	for node := range f.nodes {
 		f.cluster.Node(node).SetEffort(time.Second / time.Duration(f.capacity))
+		f.cluster.Node(node).Scripts = f.executed
 	}
 	time.Sleep(quarantine)
 	for client := range f.clients {
@@ -102,6 +107,15 @@ func playFleet(seed uint64, s scenario) *record {
 		}
 	}
 	return &f.record
+}
+
+// executed records the scripts for the traced name. Those for all names would be too many to read.
+func (f *fleet) executed(node, client int, script *scripts.Script, keys, args []string, reply any) {
+	if keys[0] == *traced {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.logScriptLocked(node, client, script, keys, args, reply)
+	}
 }
 
 // join adds a client next to a node, and gives it the time to connect.
@@ -124,7 +138,9 @@ func (f *fleet) join(site int) *redlock.Locker {
 		panic(err)
 	}
 	f.lockers = append(f.lockers, l)
-	if err := l.Do(context.Background(), fmt.Sprint("first of ", client+1), noWork); err != nil {
+	// To a new client, a node whose clock was set back seems to have restarted just now.
+	patient := redlock.WithOutageTolerance(quarantine)
+	if err := l.Do(context.Background(), fmt.Sprint("first of ", client+1), noWork, patient); err != nil {
 		f.violated("client %d does not get its first lock: %v", client+1, err)
 	}
 	time.Sleep(4 * f.span)
