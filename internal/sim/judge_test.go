@@ -265,7 +265,9 @@ func (w *world) failed(p *process, err error, c call) {
 	if errors.Is(err, redlock.ErrNoQuorum) {
 		w.counts["ErrNoQuorum"]++
 		// A late reply may have come when too many had failed already. Without a refusal nobody is known to hold the lock.
-		if !tooLate(err) && failed.Refused > 0 && failed.Failed <= w.nodes-lease.Quorum(w.nodes) {
+		// At the caller's deadline, nodes that are silent make an outage before they have failed.
+		silent := errors.Is(err, context.DeadlineExceeded) && failed.Granted+failed.Refused < failed.Quorum
+		if !tooLate(err) && !silent && failed.Refused > 0 && failed.Failed <= w.nodes-lease.Quorum(w.nodes) {
 			w.violatedLocked("%s: no quorum, though %d nodes failed: %v", p, failed.Failed, err)
 		}
 		if w.well() {
