@@ -229,10 +229,14 @@ func (f *fleet) contend() *batch {
 		}
 	}
 	f.awaitHolders(b, names)
+	// An attempt of a waiter occupies a node that lacks the keys for a round trip, and the holder
+	// gets in between by chance. So this takes a moment across zones, and seconds across regions.
+	time.Sleep(50 * f.span)
 	return b
 }
 
-// awaitHolders returns when n names are held, and their locks have had the time to reach all nodes.
+// awaitHolders returns when n names are held, and have had the time to reach all nodes if nobody
+// else wants them.
 func (f *fleet) awaitHolders(b *batch, n int) {
 	const patience = time.Minute // Split votes are resolved by chance.
 	free := remaining(patience, func() int {
