@@ -18,6 +18,11 @@ type DialFunc func(ctx context.Context, network, address string) (net.Conn, erro
 // CredentialsFunc returns the user and the password for a new connection. An empty user is the default user.
 type CredentialsFunc func(ctx context.Context) (user, password string, err error)
 
+// MovedFunc reports whether a node's address has stopped leading to the server of an open connection.
+// remote is the connection's remote address, or nil if a redigo pool dialled it. The function
+// returns false if it cannot tell, and must return when its context ends.
+type MovedFunc func(ctx context.Context, server Identity, remote net.Addr) bool
+
 // Config says how to reach a node, and how to treat it. Address, Timeout, Clock and Logger are required.
 type Config struct {
 	// Address is in one of the forms that [ParseAddress] reads. With Redigo, it is only the node's name in errors.
@@ -42,9 +47,15 @@ type Config struct {
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
 	// It may take as long as connecting: four timeouts. It must return when its context ends.
 	Credentials CredentialsFunc
+	// Moved is asked up to twice a second while the pool is in use. If it returns true, a new connection
+	// takes over. Default: without Dial, the host name is resolved again.
+	Moved MovedFunc
+	// MaxLifetime is the age at which a connection is replaced, when it is next used. Default: the
+	// MaxConnLifetime of Redigo, or no limit.
+	MaxLifetime time.Duration
 
 	// Timeout is how long the node may take to reply to a command, from the start of its call. The time starts again
-	// for a call that is sent again, because the node had lost its scripts. Connecting may take four times as long,
+	// for a call that is sent again. Connecting may take four times as long,
 	// but no call waits for that longer than its own timeout.
 	Timeout time.Duration
 	// RestartGuard keeps the node from granting locks for so long, and a quarter longer, after

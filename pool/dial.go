@@ -81,7 +81,7 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 	switch {
 	case p.ctx.Err() != nil:
 		return ErrClosed
-	case p.config.Credentials != nil && (hasCode(err, "WRONGPASS") || hasCode(err, "NOAUTH")):
+	case p.config.Credentials != nil && hasAnyCode(err, loggedOut):
 		return fmt.Errorf("credentials refused: %v", err) //nolint:errorlint // it is not permanent: the next may be better
 	case isReply(err), errors.Is(err, errNoCredentials):
 		return err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -19,36 +21,60 @@ import (
 
 const readOnly = "-READONLY You can't write against a read only replica.\r\n"
 
-// A managed pair has one name. After a failover the old master keeps its connections.
-func TestAPoolFollowsANameToTheNewMaster(t *testing.T) {
+func TestARefusalThatANewConnectionCuresCostsNoCall(t *testing.T) {
 	t.Parallel()
-	for name, reply := range map[string]string{
-		"Redis 7": readOnly,
-		"Redis 6": "-ERR Error running script (call to f_9f): @user_script:12: -READONLY You can't write against a read only replica.\r\n",
+	for _, refusal := range []string{
+		readOnly,
+		"-ERR Error running script (call to f_9f): @user_script:12: " + readOnly, // Redis 6
+		"-MOVED 1 other:6379\r\n",
+		"-NOREPLICAS Not enough good replicas to write.\r\n",
+		"-NOAUTH Authentication required.\r\n",
+		"-NOPERM this user has no permissions to run the 'evalsha' command\r\n",
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				var deposed atomic.Bool
-				f := serve(t, &fake{handle: func(n int, _ net.Conn, _ []string) string {
-					if n == 1 && deposed.Load() {
-						return reply
+		synctest.Test(t, func(t *testing.T) {
+			var refuses atomic.Bool
+			f := serve(t, &fake{
+				info: func(n int) string { return info(strconv.Itoa(n), 1000) },
+				handle: func(n int, _ net.Conn, _ []string) string {
+					if n == 1 && refuses.Load() {
+						return refusal
 					}
 					return ":1\r\n"
-				}})
-				r := f.rig(t)
-				r.mustCall(t, renew())
-				time.Sleep(time.Hour)
-				deposed.Store(true)
-				err := r.call(t, renew()).Err
-				require.ErrorContains(t, err, "READONLY")
-				require.False(t, pool.Permanent(err))
-				time.Sleep(timeout)
-				r.mustCall(t, renew())
-				assert.Equal(t, 2, r.Stat().Connects)
+				},
 			})
+			r, b := f.rig(t), newBox()
+			r.mustCall(t, renew())
+			refuses.Store(true)
+			for _, id := range []int{r.send(b, renew()), r.send(b, acquire("key", "token")), r.send(b, release("key"))} {
+				require.NoError(t, b.await(t, id).Err, refusal)
+			}
+			assert.EqualValues(t, 2, f.dials.Load(), refusal)
 		})
 	}
+}
+
+func TestARetiredUserIsReplacedAsSoonAsThereAreNewCredentials(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var user atomic.Value
+		var logins sync.Map // the user of each connection
+		user.Store("blue")
+		f := serve(t, &fake{handle: func(n int, _ net.Conn, args []string) string {
+			if login, known := logins.LoadOrStore(n, args[1]); known && login == "blue" {
+				return "-NOPERM this user has no permissions to run the 'evalsha' command\r\n"
+			}
+			return "+OK\r\n"
+		}})
+		r := f.rig(t, withCredentials(func(context.Context) (string, string, error) { return user.Load().(string), "secret", nil }))
+		for range 100 {
+			require.ErrorContains(t, r.call(t, renew()).Err, "NOPERM")
+			time.Sleep(100 * time.Millisecond)
+		}
+		assert.LessOrEqual(t, f.dials.Load(), int64(13), "about one connection a second")
+		user.Store("green")
+		time.Sleep(time.Second)
+		r.mustCall(t, renew())
+	})
 }
 
 func TestAnOldMasterIsNoPermanentFailure(t *testing.T) {

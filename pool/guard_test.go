@@ -85,7 +85,7 @@ func TestTheRestartGuardHasNoHoles(t *testing.T) {
 	t.Run("another server, old itself, takes over the address", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			f := serve(t, &fake{info: func(n int) string { return info(fmt.Sprint("server", n), 1_000_000) }})
+			f := serve(t, &fake{info: func(n int) string { return info(fmt.Sprint("server", min(n, 2)), 1_000_000) }})
 			r := f.rig(t, withRestartGuard(guard))
 			assert.True(t, grants(t, r), "the first is only known by its uptime")
 			reconnect(f)
@@ -219,12 +219,12 @@ func TestANodeThatDidNotSayWhoItIsIsAskedAgain(t *testing.T) {
 					r := f.rig(t, withRestartGuard(guard))
 					require.Error(t, r.call(t, acquire("key", "token")).Err)
 					time.Sleep(time.Second)
+					assert.EqualValues(t, 2, asked.Load(), "it is not asked for more than it takes")
 					if !grants {
 						require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
 						time.Sleep(quarantine(guard))
 					}
 					r.mustCall(t, acquire("key", "token"))
-					assert.EqualValues(t, 2, asked.Load(), "it is not asked for more than it takes")
 				})
 			})
 		}

@@ -27,6 +27,11 @@ type Identity struct {
 	Server uint64
 }
 
+// sameServer reports whether both identities are known to be of one server process.
+func (id Identity) sameServer(other Identity) bool {
+	return id.Server != 0 && id.Server == other.Server
+}
+
 // hashSize is the length of a script's hash. Anything else, of any length, would be sent with every call.
 const hashSize = 40
 

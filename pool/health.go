@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"syscall"
 	"time"
 )
@@ -20,7 +19,7 @@ const (
 // results of one connection are delivered before the next one opens.
 func (p *Pool) run() {
 	for next := minPause; p.ctx.Err() == nil; {
-		l, err := p.open()
+		l, err := p.nextLink()
 		if p.connected(l, err) {
 			p.read(l)
 			if p.config.Clock.Elapsed()-l.since >= maxPause {
@@ -28,7 +27,7 @@ func (p *Pool) run() {
 			}
 		}
 		if p.Stat().State == Suspect { // otherwise it connects again at once
-			sleep(p.ctx, next/2+rand.N(next/2)) // random, to spread the attempts of many clients
+			sleep(p.ctx, jittered(next))
 			next = min(2*next, maxPause)
 		}
 	}
@@ -64,19 +63,20 @@ func (p *Pool) connected(l *link, err error) bool {
 		return false
 	}
 	p.link = l
-	// Behind one name there may be several servers. The subscription must lead to the one that gets the calls: no other can
-	// see that somebody listens.
-	if p.endSubscription != nil {
-		p.endSubscription()
+	if !l.seamless {
+		p.connects++
+		// The subscription must lead to the server that gets the calls: no other sees that somebody listens.
+		if p.endSubscription != nil {
+			p.endSubscription()
+		}
 	}
 	l.since = p.config.Clock.Elapsed()
-	p.connects++
+	l.schedule = p.newSchedule(l.since)
 	p.setHealthLocked(nil)
 	p.identifyLocked(l)
 	p.window.reconnected()
-	if p.becomeWriterLocked() != nil {
-		go p.write(l)
-	}
+	p.watchSilenceLocked(l)
+	p.startWriterLocked()
 	p.mu.Unlock()
 	return true
 }
@@ -111,13 +111,13 @@ func (p *Pool) broken(l *link, cause error) {
 		p.mu.Unlock()
 		return
 	}
-	p.endLocked(cause)
 	var never deliveries
 	// If the connection worked or lasted, the server probably restarts, or closes idle ones: connect at once.
 	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= maxPause
 	if served && !errors.Is(cause, ErrTimeout) {
-		p.state, p.cause = Connecting, nil
+		p.abandonLocked(cause)
 	} else {
+		p.endLocked(cause)
 		never = p.suspectLocked(cause)
 	}
 	p.mu.Unlock()

@@ -111,9 +111,9 @@ func TestACallThatIsSentAgainIsNotAwaitedForEver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var forgot, answered atomic.Bool
-		f := serve(t, &fake{handle: func(n int, _ net.Conn, _ []string) string {
+		f := serve(t, &fake{handle: func(int, net.Conn, []string) string {
 			switch {
-			case n > 1 || !forgot.Load():
+			case !forgot.Load():
 				return ":1\r\n"
 			case !answered.Swap(true):
 				time.Sleep(2 * timeout)

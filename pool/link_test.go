@@ -375,7 +375,7 @@ func TestACallIsSentAgainOnce(t *testing.T) {
 	}{
 		{[]string{"-NOSCRIPT", "-NOSCRIPT"}, []string{"EVALSHA", "EVAL"}},
 		{[]string{"-NOSCRIPT", ":0"}, []string{"EVALSHA", "EVAL"}},
-		{[]string{"-OOM"}, []string{"EVALSHA"}},
+		{[]string{"-WRONGTYPE"}, []string{"EVALSHA"}},
 		{[]string{"$-1"}, []string{"EVALSHA"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {

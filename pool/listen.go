@@ -2,8 +2,7 @@ package pool
 
 import (
 	"context"
-	cryptorand "crypto/rand"
-	"math/rand/v2"
+	"crypto/rand"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -50,7 +49,7 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 			}
 			logged = true
 		}
-		sleep(p.ctx, pause/2+rand.N(pause/2)) // many clients may have lost it at once
+		sleep(p.ctx, jittered(pause))
 	}
 }
 
@@ -67,7 +66,7 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	}
 	defer l.cut()
 	context.AfterFunc(ctx, l.cut) // a write may block on a node that does not read
-	process := cryptorand.Text()
+	process := rand.Text()
 	conn := redis.PubSubConn{Conn: l.conn}
 	if err := conn.Subscribe(scripts.CallPrefix + process); err != nil {
 		return err

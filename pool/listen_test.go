@@ -352,7 +352,7 @@ func TestASubscriptionFollowsANameToTheNewMaster(t *testing.T) {
 		time.Sleep(time.Hour)
 		master.Store(1)
 		c.Node(0).SetError("READONLY You can't write against a read only replica.", "EVALSHA")
-		require.ErrorContains(t, r.call(t, renew()).Err, "READONLY")
+		r.mustCall(t, renew())
 		time.Sleep(time.Second)
 		conn, err := redis.DialContext(t.Context(), "tcp", "", redis.DialContextFunc(dial))
 		require.NoError(t, err)

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -10,36 +11,48 @@ import (
 // up after them is more work for a node that is overloaded.
 const maxSilence = 10 * time.Second
 
-// watchSilenceLocked starts awaitReplies, unless it runs already.
+// errSilent is the cause when a connection is found dead before its calls have timed out.
+var errSilent = errors.New("no reply on this connection, although the node replies on a new one")
+
+// watchSilenceLocked starts watchSilence, unless it runs already.
 func (p *Pool) watchSilenceLocked(l *link) {
-	if !l.awaited {
-		l.awaited = true
+	if !l.watched {
+		l.watched = true
 		replies := l.replies
-		p.wg.Go(func() { p.awaitReplies(l, replies) })
+		p.wg.Go(func() { p.watchSilence(l, replies) })
 	}
 }
 
-// awaitReplies returns when the node has caught up. It ends the connection if that is
-// dead without an error: the server's host is gone, or a firewall dropped the connection.
-func (p *Pool) awaitReplies(l *link, seen uint64) {
-	since, final := p.config.Clock.Elapsed(), false
-	for sleep(p.ctx, p.config.Timeout) {
+// watchSilence runs while l has calls. It ends l if that is dead without an error, because the
+// server's host is gone or a firewall has dropped the connection. It starts to look after half a
+// node timeout without a reply, so that the calls can still succeed on a new connection.
+func (p *Pool) watchSilence(l *link, seen uint64) {
+	timeout := p.config.Timeout
+	tick := max(timeout/8, time.Millisecond)
+	since, dead := p.config.Clock.Elapsed(), false
+	for pause := tick; sleep(p.ctx, pause); {
 		p.mu.Lock()
-		replies := l.replies
-		l.awaited = p.link == l && l.late > 0
-		over := !l.awaited
+		l.watched = p.link == l && p.flight.len()+p.waiting.len() > 0
+		watched, silent, late := l.watched, l.replies == seen && p.flight.len() > 0, l.late > 0
+		patience := min(max(timeout/2, 2*p.roundTrip), timeout)
+		seen = l.replies
 		p.mu.Unlock()
-		switch {
-		case over:
+
+		switch now := p.config.Clock.Elapsed(); {
+		case !watched:
 			return
-		case replies != seen:
-			seen, since, final = replies, p.config.Clock.Elapsed(), false
-		case final:
+		case !silent:
+			since, dead, pause = now, false, tick
+		case dead && late:
 			p.broken(l, ErrTimeout)
-			return
+		case dead:
+			p.broken(l, errSilent)
+		case now-since < patience:
+		case p.answersElsewhere():
+			// A node that hung or is slow answers on both connections, so l gets as long again.
+			dead, pause = true, min(tick+p.config.Clock.Elapsed()-now, timeout)
 		default:
-			// A node that hung answers on both connections at once, so this one gets a final node timeout.
-			final = p.answersElsewhere() || p.config.Clock.Elapsed()-since >= maxSilence
+			dead, pause = late && p.config.Clock.Elapsed()-since >= timeout+maxSilence, timeout
 		}
 	}
 }

@@ -14,6 +14,7 @@ type answer struct {
 	refusal scripts.Acquired // of an acquisition: who holds the keys, and for how long
 	called  []int            // of a release: positions of the keys for which a waiter was called
 	coming  time.Duration    // by then it has come
+	stale   bool             // see [pool.Result]
 	err     error            // why the node did not do what it was asked to
 }
 
@@ -76,6 +77,7 @@ func (r *request) translate(result pool.Result) answer {
 	default:
 		a = r.read(result.Reply, len(r.lock.keys))
 	}
+	a.stale = result.Stale
 	return a
 }
 

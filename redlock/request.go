@@ -30,6 +30,7 @@ type request struct {
 	// Guarded by the lock's mutex.
 	votes    [lease.MaxNodes]ballot // by node
 	refusals []scripts.Acquired
+	stale    bool          // the command was lost on a stale connection
 	settled  bool          // the outcome is certain
 	complete chan struct{} // closed when every node has voted; made by awaitRest
 }
@@ -104,6 +105,10 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 		r.refusals = append(r.refusals, a.refusal)
 	}
 	vote := a.vote()
+	r.stale = r.stale || a.stale && a.Result == lease.Unknown
+	if r.mayHaveDeletedLocked(node, a) {
+		vote, a.err = VoteGranted, nil
+	}
 	if other := k.lease.Other(node, a.Server); other >= 0 {
 		vote, a.err = VoteFailed, errDuplicate
 		if a.Result == lease.Taken && k.foreign.DrawToken != nil {
@@ -145,10 +150,11 @@ func (k *Lock) sendLocked(now time.Duration, c lease.Command) {
 
 // enqueueLocked queues a command for its nodes, and returns why some did not take it.
 func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNodes]error) {
-	open := true
+	open, once := true, false
 	switch c.Op {
 	case lease.Release:
 		open = k.locker.cleanup.expect(c.To.Len())
+		once = k.foreign.DrawToken != nil // a second copy could delete the next lock with the same token
 	case lease.Refill:
 		open = k.held // Close or the maximum hold may have ended it
 	default:
@@ -161,7 +167,7 @@ func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNode
 		if !open {
 			unsent[node] = ErrClosed
 		} else {
-			unsent[node] = k.locker.pools[node].Enqueue(pool.Call{Script: script, To: r, Node: node, Began: c.At})
+			unsent[node] = k.locker.pools[node].Enqueue(pool.Call{Script: script, To: r, Node: node, Began: c.At, Once: once})
 		}
 		if unsent[node] == nil {
 			k.inDoubt[node].underWay++

@@ -9,6 +9,10 @@
 // its own, even if its Dialer ignores it: New refuses one server that is listed twice. A failover client leads to the
 // master that its Sentinels name.
 //
+// The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
+// For that it sends INFO through the client, up to twice a second while it uses locks. Close waits
+// for that command, which has a timeout of one second.
+//
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts and retries do not
 // apply to them. A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). Close
 // waits for one that takes no context until it returns. Close the Locker before a failover client, because that
@@ -58,12 +62,13 @@ func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option)
 // client does not know its address, as behind Sentinels.
 func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 	var options *redis.Options
+	var moved pool.MovedFunc
 	switch c := client.(type) {
 	case *redis.Client:
 		if c == nil {
 			return pool.Config{}, fmt.Errorf("nil client")
 		}
-		options = c.Options()
+		options, moved = c.Options(), follow(c)
 	case *redis.ClusterClient:
 		return pool.Config{}, fmt.Errorf("a cluster client: a lock needs independent servers, and a cluster is one system that can forget a lock in a failover; pass clients of independent servers")
 	case *redis.Ring:
@@ -71,7 +76,10 @@ func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 	default:
 		return pool.Config{}, fmt.Errorf("a client of type %T: want *redis.Client", client)
 	}
-	return pool.Config{Address: address(options, number), Dial: dialer(options), Credentials: credentials(options)}, nil
+	return pool.Config{
+		Address: address(options, number), Dial: dialer(options), Credentials: credentials(options),
+		Moved: moved, MaxLifetime: options.ConnMaxLifetime,
+	}, nil
 }
 
 // dialer is that of the client, with the keep-alive of Go's own: every 15 seconds. go-redis has five minutes, and
@@ -99,7 +107,7 @@ func address(o *redis.Options, number int) string {
 	switch {
 	case o.Network == "unix":
 		u = &url.URL{Scheme: "unix", Path: o.Addr, RawQuery: "db=" + strconv.Itoa(o.DB)}
-	case o.Addr == "FailoverClient": // what go-redis calls it
+	case o.Addr == failoverAddr:
 		u.Host = fmt.Sprintf("master-%d:6379", number)
 	case strings.HasPrefix(o.Addr, ":"):
 		u.Host = "localhost" + o.Addr

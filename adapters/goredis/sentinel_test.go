@@ -1,6 +1,7 @@
 package goredis_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -47,14 +48,25 @@ func freePorts(t *testing.T, n int) (ports []string) {
 	return ports
 }
 
-func TestANodeBehindSentinelsFollowsAFailover(t *testing.T) {
+// group is a master, its replica and a Sentinel.
+type group struct {
+	client     *redis.Client // a failover client
+	replica    *redis.Client
+	sentinel   *redis.SentinelClient
+	killMaster func()
+}
+
+// startGroup starts the servers. The client's user has all rights, changed by the ACL rule.
+func startGroup(t *testing.T, rule string) group {
+	t.Helper()
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("there is no redis-server: ", err)
 	}
 	ports := freePorts(t, 3)
 	master, replica, sentinel := ports[0], ports[1], ports[2]
-	kill := server(t, master, "--save", "")
-	server(t, replica, "--save", "", "--replicaof", "127.0.0.1 "+master)
+	settings := []string{"--save", "", "--repl-diskless-sync-delay", "0", "--user", "app", "on", ">secret", "~*", "&*", "+@all", rule}
+	kill := server(t, master, settings...)
+	server(t, replica, append(settings, "--replicaof", "127.0.0.1 "+master)...)
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil,
 		"sentinel monitor locks 127.0.0.1 %s 1\nsentinel down-after-milliseconds locks 2000\nsentinel failover-timeout locks 2000\n", master), 0o600))
@@ -66,20 +78,53 @@ func TestANodeBehindSentinelsFollowsAFailover(t *testing.T) {
 		return err == nil && len(replicas) == 1 && replicas[0]["master-link-status"] == "ok"
 	}, time.Minute, 100*time.Millisecond, "the sentinel knows the replica")
 
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "locks", SentinelAddrs: []string{"127.0.0.1:" + sentinel}})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{Username: "app", Password: "secret", MasterName: "locks", SentinelAddrs: []string{"127.0.0.1:" + sentinel}})
 	t.Cleanup(func() { require.NoError(t, client.Close()) })
-	l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithOutageTolerance(time.Minute), redlock.WithNodeTimeout(10*time.Second))
+	promoted := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + replica})
+	t.Cleanup(func() { require.NoError(t, promoted.Close()) })
+	return group{client, promoted, sentinels, kill}
+}
+
+// In a planned failover the old master accepts writes for some ten seconds more.
+func TestAJobKeepsItsLockThroughAPlannedFailover(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []string{"+info", "-info"} {
+		t.Run(rule, func(t *testing.T) {
+			t.Parallel()
+			g := startGroup(t, rule)
+			l, err := goredis.New([]*redis.Client{g.client}, redlock.WithNodeTimeout(3*time.Second))
+			require.NoError(t, err)
+			defer l.Close()
+			require.NoError(t, l.Do(t.Context(), "invoices", func(ctx context.Context, lock *redlock.Lock) error {
+				require.Eventually(t, func() bool {
+					return g.replica.Exists(ctx, "invoices").Val() == 1 && g.sentinel.Failover(ctx, "locks").Err() == nil
+				}, time.Minute, 50*time.Millisecond)
+				require.Eventually(t, func() bool {
+					return g.client.ConfigGet(ctx, "port").Val()["port"] == g.replica.ConfigGet(ctx, "port").Val()["port"]
+				}, time.Minute, 50*time.Millisecond, "the client moves")
+				time.Sleep(time.Second) // the documented bound
+				next, err := l.TryAcquire(ctx, "next")
+				require.NoError(t, err)
+				require.Equal(t, next.Token(), g.replica.Get(ctx, "next").Val())
+				return lock.Renew(ctx)
+			}))
+		})
+	}
+}
+
+func TestANodeBehindSentinelsFollowsAFailover(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, "+info")
+	l, err := goredis.New([]redis.UniversalClient{g.client}, redlock.WithOutageTolerance(time.Minute), redlock.WithNodeTimeout(10*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	k, err := l.Acquire(t.Context(), "before")
 	require.NoError(t, err)
 	require.NoError(t, k.Release(t.Context()))
 
-	kill()
+	g.killMaster()
 	k, err = l.Acquire(t.Context(), "after")
 	require.NoError(t, err)
-	promoted := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + replica})
-	t.Cleanup(func() { require.NoError(t, promoted.Close()) })
-	require.Equal(t, k.Token(), promoted.Get(t.Context(), "after").Val())
+	require.Equal(t, k.Token(), g.replica.Get(t.Context(), "after").Val())
 	require.NoError(t, k.Release(t.Context()))
 }

@@ -1,0 +1,3 @@
+package pool
+
+var MovedInDNS = movedInDNS

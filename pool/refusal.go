@@ -1,0 +1,85 @@
+package pool
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// Refusals that are about the connection or its server, not about the call. A new connection may
+// reach another server, or log in with fresh credentials.
+var (
+	notMaster   = []string{"READONLY", "MASTERDOWN", "MOVED"}
+	unfitServer = []string{"LOADING", "NOREPLICAS", "MISCONF", "OOM", "BUSY", "CLUSTERDOWN"}
+	loggedOut   = []string{"NOAUTH", "WRONGPASS", "ERR WRONGPASS", "ERR NOAUTH"}
+	forbidden   = []string{"NOPERM", "ERR The user executing the script", "The user executing the script", "ERR ACL failure in script"}
+)
+
+func hasAnyCode(err error, codes []string) bool {
+	return slices.ContainsFunc(codes, func(code string) bool { return hasCode(err, code) })
+}
+
+// cure is how a new connection might end a refusal.
+type cure struct {
+	why        reason
+	maxBackoff time.Duration // short where a cure is likely, and held locks depend on it
+}
+
+func (p *Pool) cureFor(l *link, c *Call, refusal error) (_ cure, curable bool) {
+	credentialsChange := p.config.Credentials != nil || p.config.Redigo != nil
+	switch {
+	case hasAnyCode(refusal, notMaster), hasAnyCode(refusal, loggedOut):
+		return cure{outdated, maxPause}, true
+	case hasAnyCode(refusal, forbidden) && credentialsChange && c.Script.Effect != 0:
+		return cure{outdated, 2 * maxPause}, true
+	case hasAnyCode(refusal, forbidden) && credentialsChange: // perhaps only the queues are forbidden
+		return cure{aged, probeEvery}, !p.reconnectQuarantines(l)
+	case hasAnyCode(refusal, forbidden), hasAnyCode(refusal, unfitServer):
+		return cure{routine, probeEvery}, !p.reconnectQuarantines(l)
+	}
+	return cure{}, false
+}
+
+// retryRefusedLocked queues a refused call again if that may help, and reports whether it did. A
+// call is retried once because the server has lost its scripts, and once for a new connection.
+func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
+	switch {
+	case !c.resent && hasCode(refusal, "NOSCRIPT"):
+	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.late:
+		c.reconnected = true
+	default:
+		return false
+	}
+	p.requeueLocked(c)
+	return true
+}
+
+// cureLocked opens a new connection if that may end a refusal and the backoff allows it. It reports
+// whether calls are waiting for that connection.
+func (p *Pool) cureLocked(l *link, c *Call, refusal error) bool {
+	cure, curable := p.cureFor(l, c, refusal)
+	if !curable {
+		return false
+	}
+	now := p.config.Clock.Elapsed()
+	untried := !l.accepted && now-l.since < maxPause // another new connection would fare no better
+	if !l.curing && !untried && p.cures.allow(now, cure.maxBackoff) {
+		l.curing = true
+		p.checkLocked(l, true, func() {
+			p.replace(l, cure.why)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			l.curing = false
+		})
+	}
+	return l.curing && l.paused
+}
+
+// transientLocked hides a refusal from [Permanent] if it is likely to pass: the address has led to
+// a master before and may soon do so again, or the next credentials may be better.
+func (p *Pool) transientLocked(refusal error) error {
+	if p.master && hasCode(refusal, "READONLY") || p.config.Credentials != nil && hasAnyCode(refusal, loggedOut) {
+		return errors.New(refusal.Error())
+	}
+	return refusal
+}
