@@ -28,8 +28,8 @@ type tape struct {
 
 func (c tape) Write(p []byte) (int, error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.bytes.Write(p)
+	c.mu.Unlock()
 	return c.Conn.Write(p)
 }
 

@@ -33,6 +33,7 @@ type cleanup struct {
 	leftovers map[place]*leftover
 	nodes     [lease.MaxNodes]cleanupQueue
 	closed    bool
+	hurried   bool // progress no longer prolongs close
 
 	// These are made by close.
 	empty    chan struct{} // closed when nothing is awaited
@@ -178,7 +179,7 @@ func (c *cleanup) reachedLocked(k *Lock, node int, now time.Duration) {
 		return
 	}
 	q.workingUntil = now + 2*k.locker.node.Timeout
-	if c.progress != nil && (len(q.ready) > 0 || k.locker.pools[node].Stat().InFlight > 0) {
+	if c.progress != nil && !c.hurried && (len(q.ready) > 0 || k.locker.pools[node].Stat().InFlight > 0) {
 		select {
 		case c.progress <- struct{}{}:
 		default:
@@ -286,6 +287,13 @@ func (c *cleanup) checkLocked() {
 		close(c.empty)
 		c.empty = nil
 	}
+}
+
+// hurry makes close return within its patience, whatever progress the nodes make.
+func (c *cleanup) hurry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hurried = true
 }
 
 // close waits until nothing is left over, or no node has made progress for as long as patience.

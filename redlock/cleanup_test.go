@@ -325,7 +325,7 @@ func TestANodeThatRestartedIsCleanedUpOnce(t *testing.T) {
 		node.Hang()
 		var held []*redlock.Lock
 		for i := range attempts {
-			k, err := l.TryAcquire(t.Context(), fmt.Sprint("job", i), redlock.WithTTL(time.Hour))
+			k, err := l.TryAcquire(t.Context(), fmt.Sprint("job", i), redlock.WithTTL(time.Hour), withRefill(false))
 			require.NoError(t, err)
 			if i%2 == 0 {
 				held = append(held, k)

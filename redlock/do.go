@@ -60,6 +60,7 @@ func (l *Locker) run(ctx context.Context, fn func(context.Context, *Lock) error,
 // It returns the error of ctx if that ended first. Release other locks before: Shutdown does not wait for them. To let
 // HTTP handlers finish their work, call [net/http.Server.Shutdown] before.
 func (l *Locker) Shutdown(ctx context.Context) error {
+	defer context.AfterFunc(ctx, l.cleanup.hurry)()
 	l.jobs.close()
 	returned := make(chan struct{})
 	go func() { // it ends with the work

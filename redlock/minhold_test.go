@@ -149,7 +149,7 @@ func TestAMinimumHoldThatNoQuorumKeepsIsAnError(t *testing.T) {
 		c := newCluster(t, 5)
 		l, other := newLocker(t, c), newLocker(t, c)
 		each(c, []int{3, 4}, (*redlocktest.Node).Stop)
-		k := acquired(t, l, job, redlock.WithMinHold(time.Minute))
+		k := acquired(t, l, job, redlock.WithMinHold(time.Minute), withRefill(false))
 		each(c, []int{3, 4}, func(n *redlocktest.Node) { require.NoError(t, n.Restart()) })
 		time.Sleep(3 * time.Second) // they are known to be well
 		c.Node(0).Stop()

@@ -126,6 +126,15 @@ func TestShutdownLeavesNoKeysOnASlowNodeHoweverManyLocksThereAre(t *testing.T) {
 	}
 }
 
+func TestTheContextOfShutdownBoundsTheCleanup(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l, _ := busyLocker(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*redlock.DefaultNodeTimeout)
+		defer cancel()
+		require.InDelta(t, 4*redlock.DefaultNodeTimeout, took(func() { _ = l.Shutdown(ctx) }), float64(10*time.Millisecond))
+	})
+}
+
 func TestShutdownGivesUpOnANodeThatStopsMakingProgress(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		const stopsAfter = 3 * redlock.DefaultNodeTimeout

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/redquorum/go-redlock/internal/api"
 )
 
 // changed are what redsync exports and we do not, or not in that form.
@@ -29,7 +27,7 @@ func TestEverythingThatRedsyncExportsIsThere(t *testing.T) {
 
 func exported(t *testing.T, path string) []string {
 	t.Helper()
-	all, err := api.Exported(dir(t, path))
+	all, err := declarations(dir(t, path))
 	require.NoError(t, err)
 	for i, declaration := range all {
 		// What a variable begins with is its own affair.

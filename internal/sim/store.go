@@ -278,6 +278,9 @@ func (s *Store) renew(keys, args []string) any {
 	if missing {
 		return int64(0)
 	}
+	if args[1] == "0" {
+		return int64(1)
+	}
 	for i, key := range keys {
 		ttl := args[1+i/n]
 		if e, ok := s.find(key); ok && s.pttl(e) < integer(ttl) {

@@ -1,5 +1,4 @@
-// Package api says what a package exports.
-package api
+package conformance_test
 
 import (
 	"go/ast"
@@ -11,10 +10,10 @@ import (
 	"strings"
 )
 
-// Exported returns the exported declarations of the package in a directory, as sorted Go source without
+// declarations returns the exported declarations of the package in a directory, as sorted Go source without
 // comments, bodies and names of parameters. If two lists differ, a program can notice. Build constraints are
 // ignored. There are none if the directory has no package, or a program.
-func Exported(dir string) ([]string, error) {
+func declarations(dir string) ([]string, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return nil, err
