@@ -21,6 +21,7 @@ const (
 
 var (
 	ParseIdentity = parseIdentity
+	MovedInDNS    = movedInDNS
 	Normalise     = normalise
 	ErrOversized  = errOversized
 )

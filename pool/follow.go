@@ -27,6 +27,7 @@ const (
 type schedule struct {
 	usedAt, askAt, probeAt time.Duration
 	asking, probing        bool
+	leaving                bool // the address is said to have moved, so acquisitions wait for the new connection
 }
 
 func (p *Pool) newSchedule(now time.Duration) schedule {
@@ -49,15 +50,15 @@ func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 func (p *Pool) followLocked(l *link, now time.Duration) {
 	idle := now - l.usedAt
 	l.usedAt = max(l.usedAt, now)
-	switch {
-	case (idle >= longIdle || now >= l.probeAt) && !l.probing && !p.reconnectQuarantines(l):
+	if (idle >= longIdle || now >= l.probeAt) && !l.probing && !p.reconnectQuarantines(l) {
 		why := routine
 		if lifetime := p.config.MaxLifetime; idle >= longIdle || lifetime > 0 && now-l.since >= lifetime {
 			why = aged
 		}
 		l.probing = true
 		p.checkLocked(l, why == aged && idle >= askEvery, func() { p.probe(l, why) })
-	case now >= l.askAt && !l.asking && p.config.Moved != nil:
+	}
+	if now >= l.askAt && !l.asking && p.config.Moved != nil {
 		l.asking = true
 		p.checkLocked(l, now >= l.askAt+askEvery, func() { p.askWhetherMoved(l) })
 	}
@@ -89,15 +90,20 @@ func (p *Pool) askWhetherMoved(l *link) {
 
 	p.mu.Lock()
 	now := p.config.Clock.Elapsed()
+	defer p.mu.Unlock()
+	longest := maxPause
+	if p.falseAlarm {
+		longest = probeEvery
+	}
+	if moved && p.moves.allow(now, longest) {
+		l.leaving = true
+		p.mu.Unlock()
+		inVain := p.replace(l, outdated)
+		p.mu.Lock()
+		l.leaving, p.falseAlarm = false, inVain
+		p.startWriterLocked()
+	}
 	l.asking, l.askAt = false, now+askEvery
-	if !moved {
-		p.moves = backoff{}
-	}
-	moved = moved && p.moves.allow(now, probeEvery)
-	p.mu.Unlock()
-	if moved {
-		p.replace(l, outdated)
-	}
 }
 
 // lookupFunc is the signature of [net.Resolver.LookupNetIP].

@@ -91,6 +91,21 @@ func TestAPoolLeavesAServerThatItsAddressHasLeft(t *testing.T) {
 	}
 }
 
+func TestAServerThatIsBeingLeftGetsNoAcquisition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMovable(t, func(server string) string {
+			time.Sleep(timeout / 3) // asked twice, this outlasts the pause for a check
+			return infoOfMaster(server)
+		})
+		r := m.rig(t, withMoved(func(context.Context) bool { return m.moved.Load() }))
+		r.mustCall(t, renew())
+		m.moved.Store(true)
+		time.Sleep(time.Second)
+		assert.Equal(t, "new", r.mustCall(t, acquire("key", "token")))
+	})
+}
+
 func TestProbesAreRareAndAnIdlePoolMakesNone(t *testing.T) {
 	t.Parallel()
 	for _, falseAlarm := range []bool{false, true} {
@@ -123,8 +138,10 @@ func TestAFailedCheckLeavesAWorkingConnectionAlone(t *testing.T) {
 			m.moved.Store(true)
 			for _, idle := range []time.Duration{2 * time.Second, time.Minute} {
 				time.Sleep(idle)
-				r.keepBusy(t, 2*time.Second)
-				assert.Equal(t, "old", r.mustCall(t, renew()), name)
+				for range 20 {
+					assert.Equal(t, "old", r.mustCall(t, renew()), name)
+					time.Sleep(100 * time.Millisecond)
+				}
 			}
 		})
 	}

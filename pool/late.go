@@ -115,6 +115,9 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 	l, due, cause := p.link, p.waiting.takeDue(now), ErrOverloaded
+	if l.leaving {
+		cause = errConnectTimeout
+	}
 	flight := p.flight.all()
 	for i := range flight {
 		c := &flight[i]
@@ -135,7 +138,6 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 			p.window.shrink(now, p.flight.len())
 			due = append(due, p.waiting[fresh].take()...)
 		}
-		p.watchSilenceLocked(l)
 	}
 	results.add(Result{Err: cause}, due...)
 	return results

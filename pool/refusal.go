@@ -45,7 +45,7 @@ func (p *Pool) cureFor(l *link, c *Call, refusal error) (_ cure, curable bool) {
 func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 	switch {
 	case !c.resent && hasCode(refusal, "NOSCRIPT"):
-	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.late:
+	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.expired:
 		c.reconnected = true
 	default:
 		return false
@@ -72,13 +72,14 @@ func (p *Pool) cureLocked(l *link, c *Call, refusal error) bool {
 			l.curing = false
 		})
 	}
-	return l.curing && l.paused
+	return l.curing && l.pauses > 0
 }
 
-// transientLocked hides a refusal from [Permanent] if it is likely to pass: the address has led to
-// a master before and may soon do so again, or the next credentials may be better.
-func (p *Pool) transientLocked(refusal error) error {
-	if p.master && hasCode(refusal, "READONLY") || p.config.Credentials != nil && hasAnyCode(refusal, loggedOut) {
+// transientLocked hides a refusal from [Permanent] if it is likely to pass: the address may have led
+// to a master before and may soon do so again, or the next credentials may be better.
+func (p *Pool) transientLocked(l *link, refusal error) error {
+	wasMaster := p.master || p.config.Clock.Elapsed()-l.since >= maxPause
+	if wasMaster && hasCode(refusal, "READONLY") || p.config.Credentials != nil && hasAnyCode(refusal, loggedOut) {
 		return errors.New(refusal.Error())
 	}
 	return refusal

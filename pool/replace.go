@@ -23,17 +23,20 @@ const (
 var errReplaced = errors.New("connection was replaced before the reply came")
 
 // replace opens a new connection and lets it take over from l, as why says. If it cannot be
-// opened, or leads to a replica, l stays in use.
-func (p *Pool) replace(l *link, why reason) {
+// opened, or leads to a replica, l stays in use. It reports whether a connection was opened that
+// showed no other master.
+func (p *Pool) replace(l *link, why reason) (inVain bool) {
 	next, err := p.open()
 	if err != nil {
-		return
+		return false
 	}
 	same := next.identity.sameServer(l.identity)
 	moved := next.identity.Server != l.identity.Server
-	if same && why == routine || !same && p.isReplica(next) || !p.handOver(l, next, moved || why == outdated) {
+	replica := !same && p.isReplica(next)
+	if same && why == routine || replica || !p.handOver(l, next, moved || why == outdated) {
 		next.cut()
 	}
+	return !moved || replica
 }
 
 // isReplica reports whether a link that is not in use yet leads to a replica. A link that does not
@@ -112,12 +115,11 @@ func (p *Pool) checkLocked(l *link, wait bool, check func()) {
 // pauseLocked stops sending on l until resume is called, without the mutex. resume is idempotent.
 func (p *Pool) pauseLocked(l *link) (resume func()) {
 	l.pauses++
-	l.paused = true
 	return sync.OnceFunc(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		l.pauses--
-		l.paused = l.pauses > 0
+		l.resumed = p.config.Clock.Elapsed()
 		p.startWriterLocked()
 	})
 }

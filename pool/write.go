@@ -23,7 +23,11 @@ func (p *Pool) becomeWriterLocked() *link {
 
 // sendableLocked reports whether calls are waiting that may be sent on l now.
 func (p *Pool) sendableLocked(l *link) bool {
-	return p.link == l && !l.paused && p.waiting.len() > 0 && p.flight.len() < p.window.room(&p.waiting)
+	ready := p.waiting.len()
+	if l.leaving {
+		ready -= p.waiting[fresh].len()
+	}
+	return p.link == l && l.pauses == 0 && ready > 0 && p.flight.len() < p.window.room(&p.waiting)
 }
 
 // roomLocked reports whether what is waiting can be written to l without blocking.

@@ -93,6 +93,7 @@ func (l *Locker) newPool(node int, addr string) (*pool.Pool, error) {
 	if l.clients != nil {
 		of := l.clients[node]
 		c.Redigo, c.Dial, c.TLS, c.Credentials = of.Redigo, of.Dial, of.TLS, of.Credentials
+		c.Moved, c.MaxLifetime = of.Moved, of.MaxLifetime
 	}
 	if len(l.observers) > 0 {
 		c.Monitor = func(change pool.Change) {
@@ -302,8 +303,9 @@ func (l *Locker) isClosed() bool { return l.calls.closing.Err() != nil }
 // Close ends the Locker, and every lock that it holds: their contexts and Done channels end, and their Err is ErrClosed.
 // If nobody has asked a lock before its deadline, its Err may be ErrLost. Methods that wait return ErrClosed.
 //
-// The work under a lock may need a moment to stop, so Close does not delete the keys itself. It waits for up to two
-// node timeouts until every [Locker.Do] has released its lock, and all releases and failed attempts are cleaned up.
+// The work under a lock may need a moment to stop, so Close does not delete the keys itself. It waits until every
+// [Locker.Do] has released its lock, and all releases and failed attempts are cleaned up. It gives up
+// when no node has made progress for two node timeouts.
 // Keys that are left then end with their TTL. Close is idempotent. [Locker.Shutdown] gives the work more time.
 func (l *Locker) Close() error {
 	if !l.calls.close() {

@@ -30,7 +30,7 @@ type request struct {
 	// Guarded by the lock's mutex.
 	votes    [lease.MaxNodes]ballot // by node
 	refusals []scripts.Acquired
-	stale    bool          // the command was lost on a stale connection
+	stale    bool          // of an attempt: one of its votes was lost on a stale connection
 	settled  bool          // the outcome is certain
 	complete chan struct{} // closed when every node has voted; made by awaitRest
 }
@@ -105,7 +105,9 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 		r.refusals = append(r.refusals, a.refusal)
 	}
 	vote := a.vote()
-	r.stale = r.stale || a.stale && a.Result == lease.Unknown
+	if a.stale && a.Result != lease.Done && (r == k.attempt || r == k.confirm) {
+		k.attempt.stale = true
+	}
 	if r.mayHaveDeletedLocked(node, a) {
 		vote, a.err = VoteGranted, nil
 	}

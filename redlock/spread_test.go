@@ -34,6 +34,15 @@ func TestTheWinnerOfARaceSoonSurvivesTheLossOfANode(t *testing.T) {
 	})
 }
 
+func TestSpreadingKeepsALockWhoseNodeRestartsWithItsData(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, k := narrowlyWon(t, time.Hour)
+		require.NoError(t, c.Node(0).Restart())
+		time.Sleep(2 * time.Second)
+		require.NoError(t, k.Err())
+	})
+}
+
 func TestSpreadingDoesNotProlongALock(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, k := narrowlyWon(t, time.Second)

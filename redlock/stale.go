@@ -25,9 +25,10 @@ func (r *request) lostToStaleConnections() bool {
 	return r.stale && !r.tallyLocked().Denied()
 }
 
-// mayHaveDeletedLocked reports whether a release that found no keys was sent twice to a node that
+// mayHaveDeletedLocked reports whether a release that found no keys was sent twice to a server that
 // had them. The first copy may have deleted them, so the reply is no sign of a lost lock.
 func (r *request) mayHaveDeletedLocked(node int, a answer) bool {
 	deletes := r.command.Op == lease.Release && r.command.TTL == 0
-	return deletes && a.stale && a.Result == lease.Missing && r.lock.lease.Nodes[node].Until > 0
+	n := &r.lock.lease.Nodes[node]
+	return deletes && a.stale && a.Result == lease.Missing && n.Until > 0 && n.Server == a.Server
 }

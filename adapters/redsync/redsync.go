@@ -64,7 +64,7 @@ func (h *handle) start() (*redlock.Locker, error) {
 // Close ends background work. redsync has no such method. Mutexes that are locked later
 // fail with [redlock.ErrClosed]. Those that are held can be extended and unlocked while
 // another Redsync uses the same nodes. The last Redsync on the same nodes also ends the mutexes that wait, and cleans up what failed attempts and unlocking
-// have left on the nodes, for as long as two node timeouts. Locks that are held stay held
+// have left on the nodes, as [redlock.Locker.Close] does. Locks that are held stay held
 // until they expire. The redigo pools and go-redis clients are not closed.
 //
 // A Redsync that is not used any more, nor any of its mutexes, closes itself

@@ -364,6 +364,9 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	if c.Op == Confirm {
 		return
 	}
+	if c.isCheck() && r.Result == Done && n.Server != r.Server {
+		return // a check brings no promise that could replace that of the former server
+	}
 	if r.Result <= Taken && n.Server != r.Server {
 		n.Until, n.Checked, n.Server = 0, 0, r.Server
 	}

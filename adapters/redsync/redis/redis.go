@@ -19,7 +19,8 @@ type Pool interface {
 	// the waiting for a free one; nil stands for no bound.
 	Get(ctx context.Context) (Conn, error)
 	// Node says how to reach the node: locks are held through connections of their own. Only Address,
-	// Redigo, Dial, TLS and Credentials count. The number is its position in New, from 1, for the name.
+	// Redigo, Dial, TLS, Credentials, Moved and MaxLifetime count.
+	// The number is its position in New, from 1, for the name.
 	Node(number int) (pool.Config, error)
 }
 

@@ -1,3 +1,0 @@
-package pool
-
-var MovedInDNS = movedInDNS
