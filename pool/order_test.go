@@ -90,7 +90,7 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 				time.Sleep(time.Minute)
 				require.NoError(t, r.Close())
 
-				newest, overtaken, sent := 0, 0, 0
+				newest, overtaken, sent := 0, 0, map[int]bool{}
 				for _, tape := range tapes {
 					for commands := bufio.NewReader(tape); ; {
 						args, err := readCommand(commands)
@@ -102,8 +102,11 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 						}
 						id, err := strconv.Atoi(args[4])
 						require.NoError(t, err)
-						sent++
+						again := sent[id]
+						sent[id] = true
 						switch {
+						case again:
+							require.False(t, acquires[id], "acquisition %d was sent twice", id)
 						case id > newest:
 							newest = id
 						case acquires[id]:
@@ -115,7 +118,7 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 				}
 				assert.Positive(t, overtaken)
 				assert.Greater(t, len(tapes), 1)
-				t.Logf("%d calls sent on %d connections, %d overtaken", sent, len(tapes), overtaken)
+				t.Logf("%d calls sent on %d connections, %d overtaken", len(sent), len(tapes), overtaken)
 			})
 		})
 	}

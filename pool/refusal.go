@@ -44,7 +44,8 @@ func (p *Pool) cureFor(l *link, c *Call, refusal error) (_ cure, curable bool) {
 // call is retried once because the server has lost its scripts, and once for a new connection.
 func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 	switch {
-	case !c.resent && hasCode(refusal, "NOSCRIPT"):
+	case !c.withSource && hasCode(refusal, "NOSCRIPT"):
+		c.withSource = true
 	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.expired:
 		c.reconnected = true
 	default:

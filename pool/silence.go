@@ -48,6 +48,7 @@ func (p *Pool) watchSilence(l *link, seen uint64) {
 		case dead:
 			p.broken(l, errSilent)
 		case now-since < patience:
+		case now-since < 2*timeout && !l.silences.allow(now, probeEvery):
 		case p.answersElsewhere():
 			// A node that hung or is slow answers on both connections, so l gets as long again.
 			dead, pause = true, min(tick+p.config.Clock.Elapsed()-now, timeout)

@@ -49,7 +49,7 @@ func (p *Pool) roomLocked(l *link) bool {
 
 // hash returns the hash by which the node knows the script of a call, or nil if the source must be sent.
 func (l *link) hash(c *Call) any {
-	if c.resent {
+	if c.withSource {
 		return nil
 	}
 	return l.hashes[c.Script.Script.Index]
