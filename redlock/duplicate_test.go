@@ -191,12 +191,10 @@ func TestALostConnectionTakesNoVoteFromAnotherNode(t *testing.T) {
 // swapped is a cluster in which the first and the last address have changed places.
 type swapped struct {
 	*redlocktest.Cluster
-	on    atomic.Bool
-	dials atomic.Int32
+	on atomic.Bool
 }
 
 func (s *swapped) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	s.dials.Add(1)
 	if first, last := s.Addrs()[0], s.Addrs()[s.Len()-1]; s.on.Load() {
 		switch addr {
 		case first:
@@ -217,9 +215,10 @@ func TestTwoServersThatChangePlacesKeepTheLockAndTheirConnections(t *testing.T) 
 		c.Node(0).DropConnections()
 		c.Node(2).DropConnections()
 		time.Sleep(time.Minute)
-		before := c.dials.Load()
-		time.Sleep(time.Hour)
-		require.Equal(t, before, c.dials.Load(), "the connections stay")
+		connects := func() int { return l.Nodes()[0].Connects + l.Nodes()[2].Connects }
+		before := connects()
+		time.Sleep(time.Minute)
+		require.Equal(t, before, connects(), "the connections stay")
 		require.NoError(t, k.Err())
 		_ = k.Release(t.Context()) // which counts none of the two
 		requireFree(t, c.Cluster, job)

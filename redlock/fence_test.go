@@ -205,7 +205,7 @@ func TestANumberThatCannotBeConfirmedIsNoLock(t *testing.T) {
 			})
 		}, 65 * time.Millisecond},
 		"errors": {func(c *redlocktest.Cluster) {
-			each(c, others, func(n *redlocktest.Node) { n.SetError("OOM", "EVALSHA") })
+			each(c, others, func(n *redlocktest.Node) { n.SetError("ERR failed", "EVALSHA") })
 			time.AfterFunc(time.Second, func() {
 				each(c, others, func(n *redlocktest.Node) { n.SetError("") })
 			})

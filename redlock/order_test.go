@@ -69,12 +69,12 @@ func TestAReleaseWithALateReplyIsSentOnce(t *testing.T) {
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
 		synctest.Wait()
-		before := calls(c)[2]
+		before := c.Node(2).CountOf("EVALSHA")
 		c.Node(2).SetReplyDelay(redlock.DefaultNodeTimeout + 200*time.Millisecond)
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(5 * time.Second)
 		requireFree(t, c, job)
-		require.Equal(t, before+1, calls(c)[2])
+		require.Equal(t, before+1, c.Node(2).CountOf("EVALSHA"))
 		require.Zero(t, took(func() { require.NoError(t, l.Close()) }), "nothing is left to do")
 	})
 }

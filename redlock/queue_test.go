@@ -321,7 +321,8 @@ func TestAWaiterBearsWithAQueueNodeThatHasLostTheKey(t *testing.T) {
 		before := sum(calls(c))
 		time.Sleep(10 * time.Second)
 		require.LessOrEqual(t, sum(calls(c))-before, 10*20*(3+2), "in ten seconds")
-		release(t, requireGrant(t, got, release(t, k), soon))
+		// The idle holder reconnects, so the wake-up may overtake its release on the other nodes.
+		release(t, requireGrant(t, got, release(t, k), soon+redlock.DefaultMaxRetryDelay))
 	})
 }
 

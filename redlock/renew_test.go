@@ -309,10 +309,10 @@ func TestARenewalThatIsGrantedAfterTheTimeoutIsNotRetried(t *testing.T) {
 		l := newLocker(t, c, redlock.WithNodeTimeout(500*time.Millisecond))
 		k := acquired(t, l, job, redlock.WithAutoRenew(true))
 		c.Node(0).SetReplyDelay(600 * time.Millisecond)
-		before := calls(c)[0]
+		before := c.Node(0).CountOf("EVALSHA")
 		time.Sleep(10 * redlock.DefaultTTL)
 		require.NoError(t, k.Err())
-		require.InDelta(t, 32, calls(c)[0]-before, 3)
+		require.InDelta(t, 32, c.Node(0).CountOf("EVALSHA")-before, 3)
 	})
 }
 
@@ -598,13 +598,9 @@ func TestARenewalEndsWhenTooManyNodesHaveFailed(t *testing.T) {
 		c := newCluster(t, 3)
 		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(400*time.Millisecond))
 		c.Node(2).Hang()
-		each(c, upTo(2), func(n *redlocktest.Node) { n.SetDelay(50 * time.Millisecond) })
-		failed := make(chan error)
-		go func() { failed <- k.Renew(t.Context()) }()
-		time.Sleep(10 * time.Millisecond)
-		each(c, upTo(2), func(n *redlocktest.Node) { n.SetDelay(0); n.DropConnections() })
-		requireOutcome(t, <-failed, redlock.ErrNoQuorum)
-		time.Sleep(50 * time.Millisecond)
+		each(c, upTo(2), func(n *redlocktest.Node) { n.SetError("ERR failed") })
+		requireOutcome(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
+		each(c, upTo(2), func(n *redlocktest.Node) { n.SetError("") })
 		require.NoError(t, k.Renew(t.Context()))
 	})
 }

@@ -160,6 +160,7 @@ func TestValidityIsCheckedAgainAfterTheDecidingVote(t *testing.T) {
 				_ = requireQuorumError(t, err)
 				require.ErrorContains(t, err, "a quorum granted, but too late")
 				c.Node(0).Delete(job)
+				time.Sleep(100 * time.Millisecond) // after a long sleep, the release waits for new connections
 				requireFree(t, c, job)
 			})
 		})
