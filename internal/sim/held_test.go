@@ -3,6 +3,7 @@ package sim_test
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,7 +21,7 @@ type scenario struct {
 var scenarios = []scenario{
 	{"a minority is lost after contended wins", (*fleet).loseMinority, contended, 8},
 	{"a minority is lost under many locks", (*fleet).loseMinority, busy, 1},
-	{"nodes restart in turn while others wait", (*fleet).restartInTurn, contended, 3},
+	{"nodes restart in turn while others wait", (*fleet).restartInTurn, crowded, 3},
 	{"nodes stall under many locks", (*fleet).stallUnderRenewals, busy, 1},
 	{"a distant node stalls under attempts", (*fleet).stallUnderAttempts, distant, 1},
 	{"locks are released in an outage", (*fleet).releaseInOutage, distant, 1},
@@ -30,6 +31,11 @@ var scenarios = []scenario{
 }
 
 func contended(_ *rand.Rand, l *layout) { l.clients = max(l.clients, l.nodes) }
+
+// crowded has many waiters, and three nodes, so that no restart has a node to spare.
+func crowded(r *rand.Rand, l *layout) {
+	l.nodes, l.clients, l.span = 3, 12, pick(r, []time.Duration{l.span, acrossRegions})
+}
 
 // busy makes renewals take 30 to 40 % of the capacity.
 func busy(r *rand.Rand, l *layout) { l.capacity, l.held = 500, 450+r.IntN(150) }
