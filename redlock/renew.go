@@ -70,10 +70,27 @@ func (k *Lock) renewsLocked() bool {
 
 func (k *Lock) tick() {
 	k.step(func(now time.Duration) {
-		if k.renewsLocked() && now >= k.renewAt {
+		switch {
+		case !k.renewsLocked() || now < k.renewAt:
+		case k.failure != nil && k.awaitsRepliesLocked():
+			k.retryAt = now + k.lease.TTL/retriesPerTTL
+			k.scheduleLocked()
+		default:
 			k.renewLocked(now)
 		}
 	})
+}
+
+// awaitsRepliesLocked reports whether every quorum has a node that owes this lock a reply. A retry
+// could not overtake these replies, and would only delay the renewals of other locks.
+func (k *Lock) awaitsRepliesLocked() bool {
+	idle := 0
+	for node := range k.locker.pools {
+		if k.inDoubt[node].underWay == 0 {
+			idle++
+		}
+	}
+	return idle < lease.Quorum(k.lease.Size)
 }
 
 // drawIntervalLocked sets the interval to a third of the TTL, with jitter, so that locks that were
