@@ -24,7 +24,7 @@ func shellRecipes(t *testing.T) map[string]string {
 	t.Helper()
 	recipe := regexp.MustCompile(`(?m)^(?:\$ |0 3 \* \* \*  )?(redlock run .*-- .*?([\w-]+)(?:\.sh)?(?: --fencing.*)?)(?: {2,}#.*)?$`)
 	found := map[string]string{}
-	for _, name := range []string{"README.md", "docs/command.md"} {
+	for _, name := range []string{"docs/cron.md", "docs/command.md"} {
 		text, err := os.ReadFile(filepath.Join("..", "..", name))
 		require.NoError(t, err)
 		for _, match := range recipe.FindAllStringSubmatch(string(text), -1) {

@@ -21,14 +21,14 @@ import (
 	"github.com/redquorum/go-redlock/integration/proxy"
 )
 
-// buildInvoices builds the README's first program with the job in testdata/invoices.go. Its only
+// buildInvoices builds the program of docs/cron.md with the job in testdata/invoices.go. Its only
 // change to the program is that the addresses come from the arguments.
 func buildInvoices(t *testing.T) (program string) {
 	t.Helper()
-	readme, err := os.ReadFile("../../README.md")
+	page, err := os.ReadFile("../../docs/cron.md")
 	require.NoError(t, err)
-	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindStringSubmatch(string(readme))
-	require.NotNil(t, found, "README.md has no program")
+	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindStringSubmatch(string(page))
+	require.NotNil(t, found, "docs/cron.md has no program")
 	before, after, ok := strings.Cut(found[1], `[]string{"redis1:6379", "redis2:6379", "redis3:6379"}`)
 	require.True(t, ok, "the program has other addresses")
 	job, err := os.ReadFile("testdata/invoices.go")
@@ -82,7 +82,7 @@ func requireLine(t *testing.T, r *bufio.Reader, want string) {
 	require.Equal(t, want+"\n", line)
 }
 
-func TestTheProgramOfTheREADMEKeepsItsLockThroughTheLossOfANode(t *testing.T) {
+func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the job outlasts a TTL of ten seconds")
 	}

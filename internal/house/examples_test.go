@@ -16,23 +16,37 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// readme returns the program that README.md begins with.
-func readme(t *testing.T) string {
+// programIn returns the first complete program in a document.
+func programIn(t *testing.T, document string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root(t), "README.md"))
+	text, err := os.ReadFile(filepath.Join(root(t), filepath.FromSlash(document)))
 	require.NoError(t, err)
 	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(text)
-	require.NotNil(t, found, "README.md has no program")
+	require.NotNil(t, found, "%s has no program", document)
 	return string(found[1])
 }
 
-// Eight replicas run it at the same time. The clocks of two are behind: they
-// run it when the work has been done.
-func TestTheProgramOfTheREADMEWorksOnceOnAllReplicas(t *testing.T) {
+func TestTheProgramOfTheREADMETakesALock(t *testing.T) {
 	t.Parallel()
 	sources(t, "redlock", "pool", "clock", "internal")
 	cluster := redlocktest.Start(t, 3)
-	program, nodes := readme(t), `"redis1:6379", "redis2:6379", "redis3:6379"`
+	before, after, ok := strings.Cut(programIn(t, "README.md"), `"redis1:6379", "redis2:6379", "redis3:6379"`)
+	require.True(t, ok, "the program has other addresses")
+	dir := consume(t, map[string]string{"main.go": before + `"` + strings.Join(cluster.Addrs(), `", "`) + `"` + after})
+	goCommand(t, dir, "mod", "build", "-o", "program", ".")
+
+	out, err := exec.CommandContext(t.Context(), filepath.Join(dir, "program")).CombinedOutput()
+	require.NoError(t, err, string(out))
+	assert.Contains(t, string(out), "holding the lock")
+}
+
+// Six replicas run the job at the same time. The clocks of two are behind: they
+// run it when the work has been done.
+func TestTheScheduledJobRunsOnceOnAllReplicas(t *testing.T) {
+	t.Parallel()
+	sources(t, "redlock", "pool", "clock", "internal")
+	cluster := redlocktest.Start(t, 3)
+	program, nodes := programIn(t, "docs/cron.md"), `"redis1:6379", "redis2:6379", "redis3:6379"`
 	require.Contains(t, program, nodes)
 	dir := consume(t, map[string]string{
 		"main.go": strings.NewReplacer(
@@ -85,7 +99,7 @@ func unindented(code string) string {
 // Readers copy what is in a document. So it is there word for word in a program
 // or a test that runs. A line of dots leaves something out.
 func TestTheCodeInTheDocumentsRuns(t *testing.T) {
-	running := unindented(readme(t))
+	running := unindented(programIn(t, "README.md") + programIn(t, "docs/cron.md"))
 	top := root(t)
 	for _, pattern := range []string{"*/*_test.go", "examples/*/main.go"} {
 		paths, err := filepath.Glob(filepath.Join(top, filepath.FromSlash(pattern)))
@@ -123,7 +137,10 @@ func TestTheCodeInTheDocumentsRuns(t *testing.T) {
 
 // What readers copy must not lose what it has deferred: releases and Close.
 func TestNoExampleEndsTheProgramPastWhatItHasDeferred(t *testing.T) {
-	all := append(sources(t, "examples"), parse(t, "README.md", readme(t)))
+	all := sources(t, "examples")
+	for _, document := range []string{"README.md", "docs/cron.md"} {
+		all = append(all, parse(t, document, programIn(t, document)))
+	}
 	documented, err := filepath.Glob(filepath.Join(root(t), "*", "example*_test.go"))
 	require.NoError(t, err)
 	require.NotEmpty(t, documented)
