@@ -91,15 +91,15 @@ test-all: check-go race-note ## the rest: the race detector, every fault, every 
 	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust -sample 3'
 
 .PHONY: fault-matrix
-fault-matrix: check-go ## try every fault on real nodes, and write docs/fault-matrix.md
+fault-matrix: check-go ## try every fault on real nodes, and print the matrix
 	@parts=$$(mktemp -d); trap 'rm -rf "$$parts"' EXIT; failed=; \
 	cp integration/matrix/header.md "$$parts/0.md"; \
 	for backend in $(BACKENDS); do \
 		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test ./matrix -count=1 -timeout=15m -run '^TestFaultMatrix$$' $(TESTFLAGS) \
 			-args -markdown "$$parts/$$backend.md" >&2) || failed="$$failed $$backend"; \
 	done; \
-	ls "$$parts"/[a-z]*.md >/dev/null 2>&1 || { echo "no real nodes, so docs/fault-matrix.md stays as it is" >&2; exit 1; }; \
-	cat "$$parts"/*.md | tee docs/fault-matrix.md; \
+	ls "$$parts"/[a-z]*.md >/dev/null 2>&1 || { echo "no real nodes, so no fault was tried" >&2; exit 1; }; \
+	cat "$$parts"/*.md; \
 	if [ -n "$$failed" ]; then echo "red on:$$failed" >&2; exit 1; fi
 
 # go test -v, as only that shows progress.
@@ -112,14 +112,13 @@ soak: check-go ## judge HISTORIES (100000) random histories in virtual time, and
 LENGTH ?= 1h
 
 .PHONY: hour
-hour: check-go ## use locks in every way for an hour (LENGTH) while processes and nodes fail, and keep docs/endurance.md
-	cd integration && go test ./endurance -count=1 -timeout=0 -v -run '^TestAnHourOfEverything$$' $(TESTFLAGS) \
-		-length $(LENGTH) -report $(CURDIR)/docs/endurance.md
+hour: check-go ## use locks in every way for an hour (LENGTH) while processes and nodes fail, and print a report
+	cd integration && go test ./endurance -count=1 -timeout=0 -v -run '^TestAnHourOfEverything$$' $(TESTFLAGS) -length $(LENGTH)
 
 MUTANTFLAGS ?=
 
 .PHONY: mutants
-mutants: check-go ## check that the tests catch each deliberate bug, and write docs/mutants.md
+mutants: check-go ## check that the tests catch each deliberate bug, and print which test does
 	go run ./internal/sim/mutants $(MUTANTFLAGS)
 
 # Fuzzers are found, not listed: one that is forgotten finds nothing. One that is red does not keep the others from
@@ -187,13 +186,14 @@ tidy-check: check-go ## fail when a go.mod or go.sum is not tidy
 image: ## build a local Redis image for the container tests, where no registry can be reached
 	integration/image/build
 
-# Before a release: see CONTRIBUTING.md.
+# CONTRIBUTING.md says when to run these two.
 .PHONY: version
-version: ## let all modules require VERSION=v0.2.0 of each other
-	@[[ "$(VERSION)" == v* ]] || { echo "make version: VERSION is missing, as in VERSION=v0.2.0" >&2; exit 1; }
-	@for module in $(MODULES); do \
-		sed -E -i.old 's|^(.*github.com/redquorum/go-redlock[^ ]*) v[^ ]+$$|\1 $(VERSION)|' "$$module/go.mod"; rm "$$module/go.mod.old"; \
-	done
+version: ## let all modules require HEAD of each other, or the release VERSION=v0.2.0
+	@VERSION='$(VERSION)' .ci/pin $(MODULES)
+
+.PHONY: install-check
+install-check: ## install the library, each adapter and the command from HEAD as the README says, and take a lock with each
+	@VERSION='$(VERSION)' .ci/install-check $(filter-out .,$(PUBLIC_MODULES))
 
 .PHONY: dist
 dist: check-go ## build the command for each platform, with checksums, in ./dist

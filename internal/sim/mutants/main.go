@@ -7,7 +7,7 @@
 //	go run ./internal/sim/mutants -run 'renew|refill' -packages ./internal/sim
 //
 // A mutant that survives is a check that is missing. A run of all mutants keeps
-// its table in docs/mutants.md, and the next run begins with the test that the
+// its table in caught.md, and the next run begins with the test that the
 // table names.
 package main
 
@@ -86,7 +86,7 @@ func hunt(ctx context.Context, run string, sample int, packages []string, trust 
 			return err
 		}
 	}
-	path := filepath.Join(tree, "docs", "mutants.md")
+	path := filepath.Join(tree, "internal", "sim", "mutants", "caught.md")
 	known := readTable(path)
 	var rows []row
 	var survivors []string
