@@ -13,8 +13,8 @@ require (
 	github.com/moby/moby/client v0.6.2
 	github.com/prometheus/client_golang v1.25.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redquorum/go-redlock v0.0.0-20261225034227-4ea69485d88d
-	github.com/redquorum/go-redlock/adapters/goredis v0.0.0-20261225034227-4ea69485d88d
+	github.com/redquorum/go-redlock v0.0.0-20261225034327-bc787b6deaaa
+	github.com/redquorum/go-redlock/adapters/goredis v0.0.0-20261225034327-bc787b6deaaa
 	github.com/rs/zerolog v1.35.1
 	github.com/stretchr/testify v1.12.1
 	github.com/testcontainers/testcontainers-go v0.45.0
@@ -72,7 +72,7 @@ require (
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
-	github.com/redquorum/go-redlock/adapters/redsync v0.0.0-20261225034227-4ea69485d88d
+	github.com/redquorum/go-redlock/adapters/redsync v0.0.0-20261225034327-bc787b6deaaa
 	github.com/rs/xid v1.6.0 // indirect
 	github.com/shirou/gopsutil/v4 v4.26.6 // indirect
 	github.com/sirupsen/logrus v1.9.4 // indirect
