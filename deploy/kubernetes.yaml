@@ -4,8 +4,12 @@
 #   kubectl apply -f kubernetes.yaml
 #
 # Only its syntax was tested. Set a password in redis.conf first: without one, Redis refuses connections from other pods.
-# The readiness probe waits until the node has its locks back. Otherwise an update or a drain would stop the next node too early.
+# The readiness probe waits until the node has its locks back. Otherwise a drain would stop the next node too early.
 # Its delay must be at least the longest TTL; with WithRestartGuard, one and a quarter of the guard more.
+#
+# Applying a change restarts no pod. To roll it out, do this for one pod at a time:
+#
+#   kubectl wait --for=condition=Ready --timeout=10m pod/redlock-0 pod/redlock-1 pod/redlock-2 && kubectl delete pod redlock-2
 
 apiVersion: v1
 kind: Service
@@ -29,7 +33,10 @@ metadata: {name: redlock}
 spec:
   serviceName: redlock
   replicas: 3
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel # a pod that is down must not keep the others from being recreated
+  # A rolling update ignores the disruption budget, and with Parallel it can stop a pod while another
+  # is down, which loses the quorum. The null removes the default from an existing StatefulSet.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector: {matchLabels: {app: redlock}}
   template:
     metadata: {labels: {app: redlock}}

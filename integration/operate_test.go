@@ -78,6 +78,27 @@ func TestTheRightsInTheDocumentsAreEnough(t *testing.T) {
 	}
 }
 
+func TestTheRightsInTheDocumentsDoNotAdministerScripts(t *testing.T) {
+	t.Parallel()
+	for _, user := range []string{"locker", "operator"} {
+		t.Run(user, func(t *testing.T) {
+			c := nodes.Start(t, 1, nodes.WithACL(user, "secret", rights(t, user)...))
+			conn, err := redis.DialURLContext(t.Context(), c.URLs()[0])
+			require.NoError(t, err)
+			defer func() { assert.NoError(t, conn.Close()) }()
+
+			_, err = conn.Do("SCRIPT", "LOAD", "return 1")
+			require.NoError(t, err)
+			_, err = conn.Do("SCRIPT", "FLUSH")
+			require.ErrorContains(t, err, "NOPERM")
+			_, err = conn.Do("SCRIPT", "DEBUG", "NO")
+			require.ErrorContains(t, err, "NOPERM")
+			_, err = conn.Do("FUNCTION", "FLUSH")
+			require.Error(t, err) // Before Redis 7, the command is unknown rather than forbidden.
+		})
+	}
+}
+
 func TestCheckSaysWhichRightsAreMissing(t *testing.T) {
 	t.Parallel()
 	c := nodes.Start(t, 3, nodes.WithACL("locker", "secret", "~lock:*", "&other:*", "+@all"))
