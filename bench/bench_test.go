@@ -20,7 +20,6 @@ func TestTheReportIsWellFormed(t *testing.T) {
 		{subject: nameRedsync, perOp: []time.Duration{8, 4, 3}, ops: 3, failures: 1},
 	}}}}
 	assert.Contains(t, rep.markdown(), "| redsync | 0.0 µs | 4.00× | 0 | 1 of 4 |")
-	assert.Contains(t, rep.markdown(), "| 1 caller, 5 nodes: redsync ≥ 1× our time | 4.00× | met |")
 	for d := xml.NewDecoder(strings.NewReader(rep.svg())); ; {
 		_, err := d.Token()
 		if errors.Is(err, io.EOF) {

@@ -53,15 +53,6 @@ type outcome struct {
 	results []*result
 }
 
-func (o *outcome) of(subject string) *result {
-	for _, r := range o.results {
-		if r.subject == subject {
-			return r
-		}
-	}
-	return nil
-}
-
 // base is whom the others of a row are compared with.
 func (o *outcome) base() *result { return o.results[0] }
 
@@ -120,80 +111,7 @@ func (r *report) markdown() string {
 	for _, c := range r.contests {
 		line("| %d | %s | %.0f | %.0f | %.1f | %.2f – %.2f |", c.clients, c.subject, c.rate, c.changes, c.commands, c.smallest, c.largest)
 	}
-	if targets := r.targets(); len(targets) > 0 {
-		line("\n## Targets\n")
-		line("| target | this run | |")
-		line("|---|--:|---|")
-		for _, t := range targets {
-			met := "met"
-			if !t.met {
-				met = "**missed**"
-			}
-			line("| %s | %s | %s |", t.text, t.seen, met)
-		}
-	}
 	return b.String()
-}
-
-type target struct {
-	text, seen string
-	met        bool
-}
-
-// targets judges what was measured; of rows that were not, it says nothing.
-func (r *report) targets() (targets []target) {
-	find := func(key string) *outcome {
-		for _, o := range r.outcomes {
-			if o.row.key == key {
-				return o
-			}
-		}
-		return nil
-	}
-	// ratioOf adds a target on the ratio of two subjects of a row.
-	ratioOf := func(text, key, subject, base string, met func(float64) bool) {
-		o := find(key)
-		if o == nil || o.of(subject) == nil || o.of(base) == nil {
-			return
-		}
-		v := o.of(subject).over(o.of(base))
-		t := target{text: text, seen: ratio(v), met: met(v)}
-		targets = append(targets, t)
-	}
-	atLeast := func(least float64) func(float64) bool { return func(v float64) bool { return v >= least } }
-	atMost := func(most float64) func(float64) bool { return func(v float64) bool { return v <= most } }
-	for _, peer := range []string{nameFailFast, nameRedsync, nameGoRedis, nameBSM} {
-		if peer != nameBSM { // which asks one node
-			ratioOf("1 caller, 5 nodes: "+peer+" ≥ 1× our time", "pair-1", peer, nameOurs, atLeast(1))
-			ratioOf("renewal: "+peer+" ≥ 1×", "renew", peer, nameOurs, atLeast(1))
-		}
-		ratioOf("1 caller, 1 node: "+peer+" ≥ 1×", "one-1", peer, nameOurs, atLeast(1))
-	}
-	ratioOf("64 callers, 5 nodes: redsync ≥ 6×", "pair-64", nameRedsync, nameOurs, atLeast(6))
-	ratioOf("64 callers, 1 node: redislock > 1×", "one-64", nameBSM, nameOurs, func(v float64) bool { return v > 1 })
-	for _, key := range []string{"one-1", "pair-1"} {
-		if o := find(key); o != nil {
-			a := o.base().allocs - ownAllocs
-			targets = append(targets, target{text: o.row.title + ": ≤ 20 allocations a pair", seen: fmt.Sprintf("%.1f", a), met: a <= 20})
-		}
-	}
-	for _, delay := range distances {
-		ratioOf(fmt.Sprintf("5 nodes %v away: ≤ 1.1× two round trips to the third-fastest (the floor)", delay), "away-"+delay.String(), nameOurs, nameFloor, atMost(1.1))
-	}
-	for _, h := range []string{"1", "2"} {
-		ratioOf(h+" of 5 hung: ≤ 1.2× healthy", "hung-"+h, nameOurs, nameHealthy, atMost(1.2))
-		ratioOf(h+" of 5 hung, 64 goroutines: ≤ 1.2× healthy", "hung-"+h+"-64", nameOurs, nameHealthy, atMost(1.2))
-		ratioOf(h+" of 5 hung, first pair: ≤ 1.2× healthy", "hung-"+h+"-first", nameOurs, nameHealthy, atMost(1.2))
-	}
-	for _, f := range r.figures {
-		switch f.key {
-		case "hand-off-median":
-			targets = append(targets, target{text: "hand-off, median ≤ 2 ms", seen: f.ours, met: f.value <= 0.002})
-		case "hand-off-p99":
-			targets = append(targets, target{text: "hand-off, p99 ≤ 10 ms", seen: f.ours, met: f.value <= 0.010})
-		}
-	}
-	return targets
 }
 
 // svg draws a bar for each subject of the rows about pairs: its time per pair as a multiple of ours, on a logarithmic

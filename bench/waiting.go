@@ -12,10 +12,9 @@ import (
 
 // A figure is a line of the second table: what is no time per pair.
 type figure struct {
-	key, title   string
+	title        string
 	ours, theirs string
 	ratio        string
-	value        float64 // ours, for the targets
 	note         string
 }
 
@@ -170,14 +169,14 @@ func scenes(n *nodes, quick bool) []scene {
 		if err != nil {
 			return nil, err
 		}
-		line := func(key, what string, q float64) figure {
+		line := func(what string, q float64) figure {
 			a, b := quantile(ours, q), quantile(theirs, q)
 			return figure{
-				key: key, title: "hand-off between two processes, " + what, ours: show(a), theirs: show(b), ratio: ratio(float64(b) / float64(a)),
-				value: a.Seconds(), note: fmt.Sprintf("%d hand-offs each", len(ours)),
+				title: "hand-off between two processes, " + what, ours: show(a), theirs: show(b), ratio: ratio(float64(b) / float64(a)),
+				note: fmt.Sprintf("%d hand-offs each", len(ours)),
 			}
 		}
-		return []figure{line("hand-off-median", "median", 0.5), line("hand-off-p99", "p99", 0.99), line("hand-off-max", "longest", 1)}, nil
+		return []figure{line("median", 0.5), line("p99", 0.99), line("longest", 1)}, nil
 	}}, {key: "commands", title: "32 waiters on a held lock", play: func(ctx context.Context) (figures []figure, err error) {
 		for _, clients := range []int{32, 1} {
 			// Longer than the TTL would let: with it, the holder would have to be renewed.
@@ -191,8 +190,8 @@ func scenes(n *nodes, quick bool) []scene {
 				return nil, err
 			}
 			figures = append(figures, figure{
-				key: fmt.Sprintf("commands-%d", clients), title: fmt.Sprintf("commands/s per waiter, 32 waiters in %d process%s", clients, strings.Repeat("es", min(1, clients-1))),
-				ours: fmt.Sprintf("%.2f", a), theirs: fmt.Sprintf("%.2f", b), ratio: ratio(b / a), value: a, note: "to all five nodes together",
+				title: fmt.Sprintf("commands/s per waiter, 32 waiters in %d process%s", clients, strings.Repeat("es", min(1, clients-1))),
+				ours:  fmt.Sprintf("%.2f", a), theirs: fmt.Sprintf("%.2f", b), ratio: ratio(b / a), note: "to all five nodes together",
 			})
 		}
 		return figures, nil
