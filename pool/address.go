@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -55,21 +56,26 @@ func (a Address) String() string {
 
 // ParseAddress reads "host:port", "redis://[[user]:password@]host[:port][/database]",
 // the same with rediss:// for TLS, or "unix://[[user]:password@]/path[?db=database]".
-// An IPv6 host stands in brackets. The port of a URL defaults to 6379.
+// An IPv6 host stands in brackets. The port of a URL defaults to 6379. The schemes valkey://
+// and valkeys:// mean redis:// and rediss://, and every URL may give its database as ?db=.
 //
 // In redis://secret@host, without a colon, secret is the password, as for redis-cli.
-// Errors never repeat the user info or a query.
+// Errors repeat nothing of s but a host and port. For lists, see [SplitAddresses].
 func ParseAddress(s string) (Address, error) {
-	a, err := Address{Network: "tcp"}, error(nil)
-	if strings.Contains(s, "://") {
-		a, err = parseURL(s)
-	} else {
-		a.Endpoint, err = endpoint(s)
-	}
+	a, err := parseAddress(s)
 	if err != nil {
-		return Address{}, fmt.Errorf("address %q: %w", withoutSecrets(s), err)
+		return Address{}, addressError(s, err)
 	}
 	return a, nil
+}
+
+// parseAddress returns errors of fixed text, which repeat nothing of s.
+func parseAddress(s string) (Address, error) {
+	if strings.Contains(s, "://") {
+		return parseURL(s)
+	}
+	hostPort, err := endpoint(s)
+	return Address{Network: "tcp", Endpoint: hostPort}, err
 }
 
 func parseURL(s string) (Address, error) {
@@ -97,15 +103,12 @@ func parseURL(s string) (Address, error) {
 	switch u.Scheme {
 	case "unix":
 		return a.unix(u)
-	case "rediss":
+	case "rediss", "valkeys":
 		a.TLS = true
-	case "redis":
+	case "redis", "valkey":
 		a.plaintext = true
 	default:
-		return Address{}, errors.New("unknown scheme: want redis, rediss or unix")
-	}
-	if u.RawQuery != "" {
-		return Address{}, errors.New("a query (?) means nothing here")
+		return Address{}, errors.New("unknown scheme: want redis, rediss, valkey, valkeys or unix")
 	}
 	if u.Port() == "" {
 		u.Host += ":" + defaultPort
@@ -113,7 +116,7 @@ func parseURL(s string) (Address, error) {
 	if a.Endpoint, err = endpoint(u.Host); err != nil {
 		return Address{}, err
 	}
-	a.Database, err = database(strings.TrimPrefix(u.Path, "/"))
+	a.Database, err = database(strings.TrimPrefix(u.Path, "/"), u.RawQuery)
 	return a, err
 }
 
@@ -124,17 +127,9 @@ func (a Address) unix(u *url.URL) (Address, error) {
 	if u.Path == "" || u.Path == "/" {
 		return Address{}, errors.New("no path of a socket")
 	}
-	query, err := url.ParseQuery(u.RawQuery)
-	if err != nil {
-		return Address{}, errors.New("malformed query")
-	}
-	for key, values := range query {
-		if key != "db" || len(values) != 1 {
-			return Address{}, errors.New("the query of a unix address may hold db=N and nothing else")
-		}
-	}
+	var err error
 	a.Network, a.Endpoint = "unix", u.Path
-	a.Database, err = database(query.Get("db"))
+	a.Database, err = database("", u.RawQuery)
 	return a, err
 }
 
@@ -164,7 +159,21 @@ func unprintable(r rune) bool {
 	return r == utf8.RuneError || !unicode.IsGraphic(r) || unicode.IsSpace(r)
 }
 
-func database(s string) (int, error) {
+// database returns the number that a URL has in its path or in its query.
+func database(path, rawQuery string) (int, error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return 0, errors.New("malformed query")
+	}
+	for key := range query {
+		if key != "db" {
+			return 0, errors.New("the query may hold only db=N: remove the other parameters")
+		}
+	}
+	if len(query["db"]) > 1 || path != "" && query.Has("db") {
+		return 0, errors.New("the database is given twice")
+	}
+	s := cmp.Or(path, query.Get("db"))
 	if s == "" {
 		return 0, nil
 	}
@@ -173,26 +182,4 @@ func database(s string) (int, error) {
 		return 0, errors.New("the database is not a number from 0 to 65535")
 	}
 	return int(n), nil
-}
-
-// withoutSecrets replaces every part that may hold a password: between the scheme and the
-// last @, and, in the syntax of other clients, a query, a fragment, and all after a comma.
-func withoutSecrets(s string) string {
-	scheme, rest, ok := strings.Cut(s, "://")
-	if !ok || strings.ContainsAny(scheme, ":@/?#,") {
-		scheme, rest = "", s
-	} else {
-		scheme += "://"
-	}
-	at, tail := strings.LastIndexByte(rest, '@'), strings.IndexAny(rest, "?#,")
-	switch {
-	case tail >= 0 && tail < at:
-		return scheme + "…" // a password with ? in it, or a query with @ in it
-	case tail >= 0:
-		rest = rest[:tail+1] + "…"
-	}
-	if at >= 0 {
-		rest = "…" + rest[at:]
-	}
-	return scheme + rest
 }

@@ -2,7 +2,6 @@ package pool_test
 
 import (
 	"crypto/tls"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -27,6 +26,8 @@ func TestAddressesAreRead(t *testing.T) {
 		"redis://host":                   {pool.Address{Network: "tcp", Endpoint: "host:6379"}, "", "host:6379"},
 		"REDIS://host:7000/":             {pool.Address{Network: "tcp", Endpoint: "host:7000"}, "", "host:7000"},
 		"redis://[::1]":                  {pool.Address{Network: "tcp", Endpoint: "[::1]:6379"}, "", "[::1]:6379"},
+		"valkey://host?db=3":             {pool.Address{Network: "tcp", Endpoint: "host:6379", Database: 3}, "", "redis://host:6379/3"},
+		"valkeys://host":                 {pool.Address{Network: "tcp", Endpoint: "host:6379", TLS: true}, "", "rediss://host:6379"},
 		"redis://host/3":                 {pool.Address{Network: "tcp", Endpoint: "host:6379", Database: 3}, "", "redis://host:6379/3"},
 		"redis://secret@host":            {pool.Address{Network: "tcp", Endpoint: "host:6379"}, "secret", "redis://host:6379"},
 		"redis://:secret@host":           {pool.Address{Network: "tcp", Endpoint: "host:6379"}, "secret", "redis://host:6379"},
@@ -51,58 +52,58 @@ func TestAddressesAreRead(t *testing.T) {
 
 func TestBadAddressesAreNamedWithoutTheirSecrets(t *testing.T) {
 	t.Parallel()
-	for text, named := range map[string]string{
-		"":                          `address "":`,
-		"host":                      `"host"`,
-		":6379":                     `":6379"`,
-		"host:":                     `"host:"`,
-		"host:0":                    `"host:0"`,
-		"host:65536":                `"host:65536"`,
-		"host:+1":                   `"host:+1"`,
-		"::1:6379":                  `"::1:6379"`,
-		"a b:1":                     `"a b:1"`,
-		"http://host":               `"http://host"`,
-		"redis://":                  `"redis://"`,
-		"redis://host:x":            `"redis://host:x"`,
-		"redis://host/x":            `"redis://host/x"`,
-		"redis://host/-1":           `"redis://host/-1"`,
-		"redis://host/1/2":          `"redis://host/1/2"`,
-		"redis://host/65536":        `"redis://host/65536"`,
-		"redis://host]":             `"redis://host]"`,
-		"redis:///1":                `"redis:///1"`,
-		"unix://":                   `"unix://"`,
-		"unix:///":                  `"unix:///"`,
-		"unix://host/path":          `"unix://host/path"`,
-		"unix:///path?db=x":         `"unix:///path?…"`,
-		"unix:///path?db=1&db=2":    `"unix:///path?…"`,
-		"redis://bob:@host":         `"redis://…@host"`,
-		"bob:HIDDEN@host:6379":      `"…@host:6379"`,
-		"HIDDEN@host:6379":          `"…@host:6379"`,
-		"redis://:HIDDEN@":          `"redis://…@"`,
-		"redis://:HIDDEN@host:x":    `"redis://…@host:x"`,
-		"redis://:HID%ZZDEN@host":   `"redis://…@host"`,
-		"redis://:HIDDEN\n@host":    `"redis://…@host"`,
-		"redis://:HID/HIDDEN@host":  `"redis://…@host"`,
-		"redis://u:1/HIDDEN@host":   `"redis://…@host"`,
-		"redis://u:99999999/H@host": `"redis://…@host"`,
-		"redis://:HID?HIDDEN@host":  `"redis://…"`,
-		"redis://:HID#HIDDEN@host":  `"redis://…"`,
-		"redis://u:1?HIDDEN@host":   `"redis://…"`,
-		"redis://:a@HIDDEN@host/x":  `"redis://…@host/x"`,
-		"mysql://:HIDDEN@host":      `"mysql://…@host"`,
-		"a:HIDDEN://x@host":         `"…@host"`,
-		"bob:HIDDEN@redis://host":   `"…@redis://host"`,
+	for _, text := range []string{
+		"",
+		"host",
+		":6379",
+		"host:",
+		"host:0",
+		"host:65536",
+		"host:+1",
+		"::1:6379",
+		"a b:1",
+		"http://host",
+		"redis://",
+		"redis://host:x",
+		"redis://host/x",
+		"redis://host/-1",
+		"redis://host/1/2",
+		"redis://host/65536",
+		"redis://host]",
+		"redis:///1",
+		"unix://",
+		"unix:///",
+		"unix://host/path",
+		"unix:///path?db=x",
+		"unix:///path?db=1&db=2",
+		"redis://bob:@host",
+		"bob:HIDDEN@host:6379",
+		"HIDDEN@host:6379",
+		"redis://:HIDDEN@",
+		"redis://:HIDDEN@host:x",
+		"redis://:HID%ZZDEN@host",
+		"redis://:HIDDEN\n@host",
+		"redis://:HID/HIDDEN@host",
+		"redis://u:1/HIDDEN@host",
+		"redis://u:99999999/H@host",
+		"redis://:HID?HIDDEN@host",
+		"redis://:HID#HIDDEN@host",
+		"redis://u:1?HIDDEN@host",
+		"redis://:a@HIDDEN@host/x",
+		"mysql://:HIDDEN@host",
+		"a:HIDDEN://x@host",
+		"bob:HIDDEN@redis://host",
 		// As other clients write them.
-		"redis://host?password=HIDDEN":         `"redis://host?…"`,
-		"redis://host/0?password=HID@HIDDEN":   `"redis://…"`,
-		"unix:///run/r.sock?password=HIDDEN":   `"unix:///run/r.sock?…"`,
-		"host:6379,password=HIDDEN,ssl=False":  `"host:6379,…"`,
-		"redis://bob:HIDDEN@host?db=1":         `"redis://…@host?…"`,
-		"unix://:HIDDEN@/run/r.sock?db=HIDDEN": `"unix://…@/run/r.sock?…"`,
+		"redis://host?password=HIDDEN",
+		"redis://host/0?password=HID@HIDDEN",
+		"unix:///run/r.sock?password=HIDDEN",
+		"host:6379,password=HIDDEN,ssl=False",
+		"redis://bob:HIDDEN@host?db=x",
+		"unix://:HIDDEN@/run/r.sock?db=HIDDEN",
 	} {
 		_, err := pool.ParseAddress(text)
 		if assert.Error(t, err, text) {
-			assert.ErrorContains(t, err, named)
+			assert.Regexp(t, `^address( of host:\d+)?: `, err.Error())
 			assert.NotContains(t, err.Error(), "HID", text)
 			assert.NotContains(t, err.Error(), "99999999", text)
 			assert.NotContains(t, err.Error(), "\n")
@@ -176,12 +177,7 @@ func FuzzAddressErrors(f *testing.F) {
 			return
 		}
 		if _, err := pool.ParseAddress(s); err != nil {
-			// The reason behind it is one of a few fixed texts.
-			quoted, err := strconv.QuotedPrefix(strings.TrimPrefix(err.Error(), "address "))
-			require.NoError(t, err)
-			named, err := strconv.Unquote(quoted)
-			require.NoError(t, err)
-			assert.NotContains(t, named, "sesame")
+			assert.NotContains(t, err.Error(), "sesame")
 		}
 	})
 }

@@ -41,6 +41,7 @@ type Locker struct {
 
 // New returns a Locker on the nodes at addrs: an odd number of independent Redis masters, each "host:port" or a
 // redis://, rediss:// (TLS) or unix:// URL (see [pool.ParseAddress]). 3 or 5 nodes survive the loss of 1 or 2.
+// An element may be a list, such as the text of an environment variable (see [pool.SplitAddresses]).
 //
 // Clients with different lists do not exclude each other. To add or replace a node,
 // follow https://github.com/redquorum/go-redlock/blob/main/docs/migrating-nodes.md.
@@ -66,11 +67,10 @@ func New(addrs []string, opts ...Option) (*Locker, error) {
 	if err := l.validate(); err != nil {
 		return nil, err
 	}
-	for i, addr := range addrs {
-		// First, for all of them: this may be the rest of a password with a comma, and an error about
-		// the address before it would show its beginning.
-		if strings.Contains(addr, "@") && !strings.Contains(addr, "://") {
-			return nil, refuse("node %d: has an @ but no scheme; in a list, write a comma in a password as %%2C", i+1)
+	if l.clients == nil { // Otherwise addrs has one name for each client.
+		var err error
+		if addrs, err = pool.SplitAddresses(addrs...); err != nil {
+			return nil, refuse("%v", err)
 		}
 	}
 	for i, addr := range addrs {

@@ -185,7 +185,8 @@ func TestNodeListsThatMakeNoSenseAreRefused(t *testing.T) {
 		{[]string{"a:1", "redis://a:1", "b:1"}, []string{"nodes 1 and 2 are the same"}},
 		{[]string{"a:1", "redis://user:secret@a:1/2", "b:1"}, []string{"nodes 1 and 2 are the same"}},
 		{[]string{"a:1", "", "c:1"}, []string{"node 2"}},
-		{[]string{"a:1", "b:1", "http://c:1"}, []string{"node 3", "http"}},
+		{[]string{"a:1", "b:1", "http://c:1"}, []string{"node 3", "c:1", "unknown scheme"}},
+		{[]string{"a:1 b:1", "a:1\n"}, []string{"nodes 1 and 3 are the same"}},
 	} {
 		t.Run(fmt.Sprint(test.says), func(t *testing.T) {
 			_, err := redlock.New(test.addrs)

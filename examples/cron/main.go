@@ -8,7 +8,6 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -26,7 +25,7 @@ func main() {
 func run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	locker, err := redlock.New(strings.Split(os.Getenv("REDLOCK_NODES"), ","))
+	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,101 @@
+package pool
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+const byteOrderMark = '\uFEFF'
+
+var urlStart = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
+
+// SplitAddresses returns the addresses in lists, each of which is one address or several, separated
+// by commas, semicolons or white space. It ignores extra separators and byte order marks. It returns
+// an error unless [ParseAddress] accepts every address. The result includes passwords.
+//
+// A separator inside a password or the path of a socket belongs to the address; see
+// https://github.com/redquorum/go-redlock/blob/main/docs/addresses.md.
+//
+// Only the last list may be empty. Any other is likely to come from a variable that is not set, and
+// a client with fewer nodes would not exclude the other clients.
+func SplitAddresses(lists ...string) ([]string, error) {
+	var addrs []string
+	for i, list := range lists {
+		list = strings.TrimFunc(list, isSeparator)
+		if list == "" && i < len(lists)-1 {
+			return nil, fmt.Errorf("node %d: the address is empty", len(addrs)+1)
+		}
+		if a, err := parseAddress(list); err == nil && a.Network != "unix" {
+			addrs = append(addrs, list) // A name for a custom dialer may contain a semicolon.
+			continue
+		}
+		for list != "" {
+			end := addressEnd(list)
+			addrs = append(addrs, list[:end])
+			list = strings.TrimLeftFunc(list[end:], isSeparator)
+		}
+	}
+	// A password that was split also breaks the address before it, whose error would mislead.
+	for i, addr := range addrs {
+		if strings.Contains(addr, "@") && !strings.Contains(addr, "://") && !setting.MatchString(addr) {
+			return nil, fmt.Errorf("node %d: %w", i+1, errNoScheme)
+		}
+	}
+	for i, addr := range addrs {
+		if _, err := ParseAddress(addr); err != nil {
+			return nil, fmt.Errorf("node %d: %w", i+1, err)
+		}
+	}
+	return addrs, nil
+}
+
+func isSeparator(r rune) bool {
+	return r == ',' || r == ';' || r == byteOrderMark || unicode.IsSpace(r)
+}
+
+// addressEnd returns the length of the first address in list. The scheme decides which separators
+// belong to the address.
+func addressEnd(list string) int {
+	scheme := urlStart.FindString(list)
+	if scheme == "" {
+		return wordEnd(list, 0)
+	}
+	authority := list[len(scheme):]
+	if i := strings.IndexAny(authority, "/?#"); i >= 0 {
+		authority = authority[:i]
+	}
+	host := len(scheme) + strings.LastIndexByte(authority, '@') + 1
+	if strings.EqualFold(scheme, "unix://") {
+		return socketEnd(list, host)
+	}
+	return wordEnd(list, host)
+}
+
+// wordEnd returns the index of the first separator at or after start, or the length of list.
+func wordEnd(list string, start int) int {
+	if i := strings.IndexFunc(list[start:], isSeparator); i >= 0 {
+		return start + i
+	}
+	return len(list)
+}
+
+// socketEnd returns where the path that begins at start ends. A path may contain separators, so it
+// ends only at a control character, before a URL, or at a comma before a host and port.
+func socketEnd(list string, start int) int {
+	for {
+		end := wordEnd(list, start)
+		rest := strings.TrimLeftFunc(list[end:], isSeparator)
+		start = len(list) - len(rest)
+		gap, word := list[end:start], rest[:wordEnd(rest, 0)]
+		if rest == "" || strings.ContainsFunc(gap, unicode.IsControl) || urlStart.MatchString(word) {
+			return end
+		}
+		// User info is skipped so that it is refused later, instead of being shown as part of a path.
+		_, err := endpoint(word[strings.LastIndexByte(word, '@')+1:])
+		if err == nil && strings.Contains(gap, ",") {
+			return end
+		}
+	}
+}

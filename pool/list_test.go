@@ -1,0 +1,91 @@
+package pool_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+func TestListsAreSplitBetweenAddressesOnly(t *testing.T) {
+	t.Parallel()
+	for _, want := range [][]string{
+		nil,
+		{"a:1", "[::1]:1", "c:1"},
+		{"a;b:1"},
+		{"redis://a", "valkey://b:1/0", "valkeys://c?db=1"},
+		{"redis://:p,w;x@a:1", "b:1", "redis://u:p@,w@c:1"},
+		{"unix:///my dir/a,b;c d:1"},
+		{"a:1", "unix://:p,w@/my dir/a?db=1", "unix:///b"},
+	} {
+		for _, separator := range []string{",", ", ", ",,", " ", ";", "\t", "\r\n"} {
+			got, err := pool.SplitAddresses("\uFEFF"+strings.Join(want, separator)+separator)
+			require.NoError(t, err)
+			assert.Equal(t, want, got)
+		}
+	}
+	got, err := pool.SplitAddresses("unix:///a b,c:1", "unix:///d\ne:1", "")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"unix:///a b", "c:1", "unix:///d", "e:1"}, got)
+}
+
+func TestEmptyElementsDoNotShrinkTheListOfNodes(t *testing.T) {
+	t.Parallel()
+	_, err := pool.SplitAddresses("a:1", "", "")
+	require.ErrorContains(t, err, "node 2: the address is empty")
+}
+
+func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ list, says string }{
+		{"h:6380,password=HID=,ssl=True,abortConnect=False", "rediss://:PASSWORD@"},
+		{"h:6379;password=HID@HID", "connection string"},
+		{"h:6379:HID", "address of h:6379: too many colons"},
+		{"redis-cli -h h -p 6379 -a HID", "command line"},
+		{`"a:1,b:1,c:1"`, "quotes"},
+		{`'a:1,b:1,c:1'`, "quotes"},
+		{`"redis://:HID@a:1"`, "quotes"},
+		{`["a:1","b:1","c:1"]`, "without brackets"},
+		{"redis://:HID\r@a:1", "line break"},
+		{"redis://:12/HID@a:1", "%2F"},
+		{"redis://:/HID@a:1", "%2F"},
+		{"a:1 HID", "node 2: address: the port is missing"},
+		{"a:6379/0", "a database needs"},
+		{"/run/redis.sock", "unix:///path"},
+		{"unix:/run/redis.sock", "unix:///path"},
+		{"unix:///a,bob:HID@b:1", "no scheme"},
+		{"redis://a:1/0?dial_timeout=3s&protocol=3", "remove the other"},
+		{"redis://a:1/0?db=1", "twice"},
+		{"rediss://:HID@a:1?ssl_cert_reqs=none", "--tls-ca"},
+		{"rediss://a:1/#insecure", "--tls-ca"},
+		{"redis+sentinel://s:1/mymaster/0", "Sentinel"},
+		{"redis://s:1?master_name=m", "Sentinel"},
+		{"redis-sentinel://HID@s:1/0#m", "Sentinel"},
+	} {
+		_, err := pool.SplitAddresses(test.list)
+		require.ErrorContains(t, err, test.says, test.list)
+		assert.NotContains(t, err.Error(), "HID")
+	}
+}
+
+// Splitting drops nothing but separators, and an address that it returns is not split again.
+func FuzzSplitAddresses(f *testing.F) {
+	for _, s := range []string{"\uFEFFa:1; b:1\r\n", "redis://:p,w@a,b:1", "unix:///a b,c:1 unix:///d"} {
+		f.Add(s)
+	}
+	separators := strings.NewReplacer(",", " ", ";", " ", "\uFEFF", " ")
+	words := func(s string) []string { return strings.Fields(separators.Replace(s)) }
+	f.Fuzz(func(t *testing.T, list string) {
+		addrs, err := pool.SplitAddresses(list)
+		if err != nil {
+			return
+		}
+		assert.Equal(t, words(list), words(strings.Join(addrs, ",")))
+		again, err := pool.SplitAddresses(addrs...)
+		require.NoError(t, err)
+		assert.Equal(t, addrs, again)
+	})
+}

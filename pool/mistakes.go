@@ -1,0 +1,69 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+var (
+	errNoScheme = errors.New("has an @ but no scheme: write redis://:PASSWORD@host:port, and a comma in the password as %2C")
+
+	// setting matches an option in a connection string of StackExchange.Redis, which Azure shows.
+	setting = regexp.MustCompile(`(^|[,;])\w+=`)
+	// repeatableEndpoint captures a host and port in a place where no password can be.
+	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]+:\d{1,5})(?:[/?#:,;][^@]*)?$`)
+)
+
+// addressError returns the error for an address that the parser refused. Malformed text can have a
+// secret anywhere, so the error consists of fixed text and at most a host and port.
+func addressError(s string, refusal error) error {
+	if m := repeatableEndpoint.FindStringSubmatch(s); m != nil {
+		return fmt.Errorf("address of %s: %w", m[1], likelyCause(s, refusal))
+	}
+	return fmt.Errorf("address: %w", likelyCause(s, refusal))
+}
+
+// likelyCause recognises common mistakes, of which the parser sees only a consequence.
+func likelyCause(s string, refusal error) error {
+	scheme, rest, isURL := strings.Cut(s, "://")
+	userInfo := rest[:max(strings.LastIndexByte(rest, '@'), 0)]
+	switch {
+	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
+		return errors.New("write a list with commas, without brackets and quotes")
+	case strings.Trim(s, `"'`) != s:
+		return errors.New("remove the quotes")
+	case strings.ContainsAny(s, "\r\n"):
+		return errors.New("contains a line break, perhaps at the end of the password")
+	case !isURL:
+		return causeWithoutScheme(s, refusal)
+	case strings.Contains(scheme, "sentinel"), strings.Contains(rest, "master_name="):
+		return errors.New("a Sentinel URL is not supported: name the master, or use adapters/goredis")
+	case strings.Contains(rest, "ssl_cert_reqs="), strings.Contains(rest, "skip_verify="), strings.HasSuffix(rest, "#insecure"):
+		return errors.New("a URL cannot configure TLS verification: remove that part, and use WithTLSConfig, or the command's --tls-ca and related flags")
+	case !strings.EqualFold(scheme, "unix") && strings.ContainsAny(userInfo, "/?#"):
+		return errors.New("in a password, write / as %2F, ? as %3F and # as %23")
+	}
+	return refusal
+}
+
+func causeWithoutScheme(s string, refusal error) error {
+	switch {
+	case s == "redis-cli", s == "valkey-cli":
+		return errors.New("a command line is not an address: write redis://:PASSWORD@host:port")
+	case setting.MatchString(s):
+		return errors.New("a connection string is not supported: write rediss://:PASSWORD@host:port, or redis:// without TLS")
+	case strings.HasPrefix(s, "/"), strings.HasPrefix(s, "unix:/"):
+		return errors.New("write a socket as unix:///path")
+	case strings.Contains(s, "@"):
+		return errNoScheme
+	case !strings.Contains(s, ":"):
+		return errors.New("the port is missing: want host:port")
+	case strings.Contains(s, "/"):
+		return errors.New("a database needs a URL: write redis://host:port/database")
+	case strings.Count(s, ":") > 1 && !strings.HasPrefix(s, "["):
+		return errors.New("too many colons: put an IPv6 host in brackets, and write a password as redis://:PASSWORD@host:port")
+	}
+	return refusal
+}
