@@ -26,6 +26,46 @@ func TestTheCommandDoesNotOutliveTheOneThatHoldsItsLock(t *testing.T) {
 	assert.Empty(t, p.rest())
 }
 
+func TestTheLockIsHeldUntilASignalHasEndedThoseWhoLeftTheGroup(t *testing.T) {
+	t.Parallel()
+	// After the signal, the step works until it can read a line.
+	const step = `sh -c 'trap "trap \"\" TERM; echo told; read line <&3; exit" TERM ABRT SEGV; echo ready; for i in $(seq 600); do sleep 0.1; done'`
+	for leave, signal := range map[string]syscall.Signal{
+		"timeout 60": syscall.SIGTERM, "setsid": syscall.SIGABRT, "setsid --fork": syscall.SIGSEGV,
+	} {
+		t.Run(leave, func(t *testing.T) {
+			cluster := redlocktest.Start(t, 3)
+			p := start(t, cluster, "run", "job", "--", "sh", "-c", "ulimit -c 0; exec 3<&0; "+leave+" "+step+"; read line")
+			p.line()
+			p.signal(signal)
+			require.Equal(t, "told", p.line())
+			time.Sleep(200 * time.Millisecond) // for a release, which would be wrong
+			require.NotEmpty(t, cluster.Holders("job"))
+			require.NoError(t, p.stdin.Close())
+			assert.Equal(t, 128+int(signal), p.status())
+			requireFree(t, cluster)
+		})
+	}
+}
+
+func TestALostLockKillsTheDaemonsOfTheCommandButNoInheritedChild(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 3)
+	cmd := commandLine(t, cluster, "run", "--ttl", "10s", "--grace", "100ms", "job", "--", "sh", "-c",
+		`setsid --fork sh -c 'trap "" TERM; echo $$; exec sleep 60'; exec sleep 60`)
+	cmd.Path = "/bin/sh"
+	cmd.Args = append([]string{"sh", "-c", `exec 3<&0; (read line <&3; echo spared) 2>&- & exec "$@"`, "sh"}, cmd.Args...)
+	p := startCommand(t, cmd)
+	daemon := p.line()
+	token(t, cluster, "job")
+	for i := range cluster.Len() {
+		cluster.Node(i).Delete("job")
+	}
+	assert.Equal(t, exitLost, p.status())
+	assert.NoDirExists(t, "/proc/"+daemon)
+	assert.Equal(t, []string{"spared"}, p.rest())
+}
+
 // sudo runs its program as another user, whom redlock can neither signal nor end.
 func TestAProcessOfAnotherUserIsWaitedForOrReported(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,6 @@
 // Package child runs a command that must not outlive its right to run: in a
-// process group of its own, which is stopped as a whole when the time has come.
+// process group of its own, which is stopped as a whole when the time has come. On Linux, so are
+// the descendants that have left the group.
 //
 // Apart from that the command should not notice that somebody stands between
 // it and its caller: it has the caller's standard input and output, gets every

@@ -3,6 +3,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -21,6 +22,10 @@ import (
 // within a minute of one that was passed on, Run also waits for the rest of the group, or for a second signal, more than a
 // second after the first. A shell ends at once, while what it has started may still finish its work.
 //
+// On Linux, descendants outside the group are stopped and awaited with it. They get SIGTERM at once.
+// Another signal that may end the job reaches them when the group has ended, because the command
+// may take it for something else, such as a request to reload.
+//
 // As with a shell, a script needs no first line with its interpreter.
 //
 // It returns an error if the command could not be started.
@@ -33,6 +38,8 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	dieWithParent(cmd.SysProcAttr)
 	adoptOrphans()
 	o.Signals.collect(others)
+	o.Signals.collect(crashing)
+	family := newFamily()
 	err := cmd.Start()
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) {
 		script := cmd
@@ -44,7 +51,7 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	j := &job{Options: o, group: cmd.Process.Pid}
+	j := &job{Options: o, group: cmd.Process.Pid, family: family}
 	j.tty = openTerminal()
 	defer j.tty.close(j.group)
 	return j.attend(ctx, cmd), nil
@@ -65,13 +72,15 @@ func isText(path string) bool {
 // job is a process group and what it is owed.
 type job struct {
 	Options
-	group int // the id of the process group, and of its leader
-	tty   *terminal
+	group  int // the id of the process group, and of its leader
+	tty    *terminal
+	family family
+	owed   syscall.Signal // for those outside the group, when it has ended; 0 for none
 }
 
 const (
 	// poll is how often to look whether what the command has started is gone.
-	poll = 10 * time.Millisecond
+	poll = 50 * time.Millisecond
 	// reaping is how long zombies may stay in the group. Except on Linux, process 1 reaps those
 	// without a parent.
 	reaping = time.Second
@@ -114,14 +123,15 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 			gone = time.After(0)
 		case s := <-j.Signals.c:
 			enough := false
-			if slices.Contains(ending, s) {
+			if slices.Contains(ending, s) || slices.Contains(crashing, s) {
 				enough = ended && !asked.IsZero() && time.Since(asked) > together
 				if !ended || asked.IsZero() {
 					asked = time.Now()
 				}
 			}
-			j.pass(s)
+			j.pass(s.(syscall.Signal))
 			if enough && !result.Stopped {
+				j.passOwed()
 				return result
 			}
 		case <-lost:
@@ -134,8 +144,14 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 			j.send(syscall.SIGKILL)
 			giveUp = time.After(reaping)
 		case <-gone:
-			if j.gone() {
-				return result
+			if j.groupGone() {
+				j.passOwed()
+				if j.family.gone() {
+					return result
+				}
+			}
+			if giveUp != nil {
+				_ = j.signalAll(syscall.SIGKILL) // Some may be new. A failure was reported the first time.
 			}
 			gone = time.After(poll)
 		case <-giveUp:
@@ -153,34 +169,61 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 // a whole job go to the group: a shell that alone is terminated would leave
 // behind what it has just started. The rest means something to the command
 // only.
-func (j *job) pass(s os.Signal) {
+func (j *job) pass(s syscall.Signal) {
 	switch s {
 	case syscall.SIGUSR1, syscall.SIGUSR2:
-		j.sendTo(j.group, s.(syscall.Signal))
+		j.report(s, sendTo(j.group, s))
 	case syscall.SIGCONT:
 		// Ours, too, after a suspension.
 		if j.MayGoOn() {
 			j.send(syscall.SIGCONT)
 		}
+	case syscall.SIGTERM:
+		j.send(s)
+	case syscall.SIGWINCH:
+		_ = sendTo(-j.group, s) // It means too little for a report.
+	case syscall.SIGTSTP:
+		j.report(s, sendTo(-j.group, s))
 	default:
-		j.send(s.(syscall.Signal))
+		j.report(s, sendTo(-j.group, s))
+		j.owed = s
 	}
 }
 
-// send sends a signal to the whole group.
-func (j *job) send(s syscall.Signal) { j.sendTo(-j.group, s) }
+// passOwed passes on the last signal that only the group has got.
+func (j *job) passOwed() {
+	if j.owed != 0 {
+		j.report(j.owed, j.family.signalOutside(j.group, j.owed))
+		j.owed = 0
+	}
+}
 
-func (j *job) sendTo(id int, s syscall.Signal) {
-	err := syscall.Kill(id, s)
-	if err != nil && !errors.Is(err, syscall.ESRCH) && s != syscall.SIGWINCH { // that one means little
+// send sends a signal to the whole job, and reports a failure.
+func (j *job) send(s syscall.Signal) { j.report(s, j.signalAll(s)) }
+
+// signalAll begins outside the group, so as to spare what the command starts in order to clean up.
+func (j *job) signalAll(s syscall.Signal) error {
+	return cmp.Or(j.family.signalOutside(j.group, s), sendTo(-j.group, s))
+}
+
+func (j *job) report(s syscall.Signal, err error) {
+	if err != nil {
 		j.Trouble(os.NewSyscallError("kill with "+s.String(), err))
 	}
 }
 
-// gone says whether nobody is left in the group. The command itself has been
+// sendTo sends a signal to a process or group that may have ended.
+func sendTo(id int, s syscall.Signal) error {
+	if err := syscall.Kill(id, s); !errors.Is(err, syscall.ESRCH) {
+		return err
+	}
+	return nil
+}
+
+// groupGone says whether nobody is left in the group. The command itself has been
 // waited for, so its id could be somebody else's as soon as the group is
 // empty; but the system gives out all other ids before it does one again.
-func (j *job) gone() bool {
+func (j *job) groupGone() bool {
 	for {
 		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil) // see adoptOrphans
 		if err != nil || pid == 0 {

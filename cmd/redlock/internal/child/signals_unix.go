@@ -18,6 +18,18 @@ var (
 	others = []os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGCONT, syscall.SIGTSTP}
 )
 
+// crashing are the other signals that end a Go program when they are sent to it, as by a watchdog.
+// A real fault of this process is not caught with them.
+var crashing = func() []os.Signal {
+	signals := []os.Signal{syscall.SIGABRT, syscall.SIGBUS, syscall.SIGFPE, syscall.SIGILL, syscall.SIGSEGV, syscall.SIGSYS, syscall.SIGTRAP}
+	for s := range syscall.Signal(32) {
+		if s.String() == "stack fault" || s.String() == "EMT trap" { // No platform has both constants.
+			signals = append(signals, s)
+		}
+	}
+	return signals
+}()
+
 // Listen begins to collect signals. HUP and INT stay ignored, also by the command, if
 // they were ignored when the program was started (nohup, a script's background jobs). Go
 // does not show that of other signals.

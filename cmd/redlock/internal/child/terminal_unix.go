@@ -93,8 +93,8 @@ const suspension = 50 * time.Millisecond
 // Not by SIGTSTP: that is passed on, and the Go runtime keeps a signal that it
 // has ever caught from having its own effect.
 func (j *job) suspend() {
-	_ = syscall.Kill(-j.group, syscall.SIGSTOP) // those who ignore what has stopped the command
-	_ = syscall.Kill(0, syscall.SIGTTIN)        // we are there
+	_ = j.signalAll(syscall.SIGSTOP)     // those who ignore what has stopped the command
+	_ = syscall.Kill(0, syscall.SIGTTIN) // we are there
 	time.Sleep(suspension)
 }
 
