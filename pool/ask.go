@@ -22,6 +22,13 @@ type Reply struct {
 // Ask opens a connection for them. So it delays no call, and shows that the node accepts one
 // more connection. It returns an error if the node does not reply.
 func (p *Pool) Ask(ctx context.Context, commands ...string) ([]Reply, error) {
+	replies, err := p.ask(ctx, commands)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return replies, p.hintAtTLSLocked(err)
+}
+
+func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 	if !p.occupy() {
 		return nil, ErrClosed
 	}

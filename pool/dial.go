@@ -83,7 +83,7 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 		return ErrClosed
 	case p.config.Credentials != nil && hasAnyCode(err, loggedOut):
 		return fmt.Errorf("credentials refused: %v", err) //nolint:errorlint // it is not permanent: the next may be better
-	case isReply(err), errors.Is(err, errNoCredentials):
+	case isReply(err), errors.Is(err, errNoCredentials), errors.Is(err, errTLSTimeout):
 		return err
 	case ctx.Err() != nil:
 		return errConnectTimeout // err is about the use of a closed connection
@@ -133,9 +133,14 @@ func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
 	if p.address.Network == "unix" || p.config.TLS == nil {
 		return conn, nil
 	}
+	p.tlsHandshakes.Add(1)
+	defer p.tlsHandshakes.Add(-1)
 	encrypted := tls.Client(conn, p.config.TLS)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
+		if errors.Is(err, context.DeadlineExceeded) {
+			return nil, errTLSTimeout
+		}
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	return encrypted, nil

@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/gomodule/redigo/redis"
 )
@@ -38,10 +40,31 @@ func (timeoutError) Temporary() bool { return true }
 var (
 	errNoConnection  = errors.New("the dialer returned neither a connection nor an error")
 	errNoCredentials = errors.New("no credentials")
+	errSentinel      = errors.New("the server is a Sentinel, which holds no locks: give the address of its master")
 )
 
 // errConnectTimeout is ErrTimeout before there was a connection.
 var errConnectTimeout = fmt.Errorf("connecting: %w", ErrTimeout)
+
+// errTLSTimeout is ErrTimeout during the TLS handshake, which a server without TLS may never answer.
+var errTLSTimeout = fmt.Errorf("connecting: TLS handshake: %w (check whether the port uses TLS)", ErrTimeout)
+
+// connectTimeout returns the error for calls that time out while the pool connects.
+func (p *Pool) connectTimeout() error {
+	if p.tlsHandshakes.Load() > 0 {
+		return errTLSTimeout
+	}
+	return errConnectTimeout
+}
+
+// hintAtTLSLocked adds a hint if a server that has never replied closes a connection without TLS.
+func (p *Pool) hintAtTLSLocked(err error) error {
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if closed && p.config.TLS == nil && p.connects == 0 {
+		return fmt.Errorf("%w (check whether the server wants TLS)", err)
+	}
+	return err
+}
 
 // normalise returns the same error for all forms of a timeout: of a context, or of the connection.
 func normalise(err error) error {
@@ -102,7 +125,7 @@ func Permanent(err error) bool {
 		alert     *net.OpError          // the other side refuses us
 	)
 	switch {
-	case errors.As(err, &untrusted), errors.As(err, &plain):
+	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel):
 		return true
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return slices.ContainsFunc(permanentAlerts, func(a tls.AlertError) bool { return a.Error() == alert.Err.Error() })

@@ -62,6 +62,8 @@ func (l *link) handshake() error {
 		switch {
 		case hasCode(err, "LOADING"), hasCode(err, "BUSY"): // it will say more in a moment
 			refused = cmp.Or(refused, err)
+		case i == scripts.Count && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
+			return errSentinel
 		case i == scripts.Count:
 			l.identity = parseIdentity(text, err)
 		case err == nil && len(text) == hashSize:

@@ -3,9 +3,6 @@ package pool
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"syscall"
 	"time"
 )
 
@@ -54,9 +51,7 @@ func (p *Pool) connected(l *link, err error) bool {
 		}
 		return false
 	case err != nil:
-		if ended := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); ended && p.config.TLS == nil && p.connects == 0 {
-			err = fmt.Errorf("%w (check whether the server wants TLS)", err)
-		}
+		err = p.hintAtTLSLocked(err)
 		never := p.suspectLocked(err)
 		p.mu.Unlock()
 		never.run()

@@ -86,7 +86,7 @@ func (p *Pool) checkDue() {
 		p.excused = true
 		p.armLocked(now, now+p.config.Timeout/2)
 	case p.link == nil: // the goroutine that connects goes on trying
-		results = p.suspectLocked(errConnectTimeout)
+		results = p.suspectLocked(p.connectTimeout())
 	default:
 		results = p.overdueLocked(now)
 		if next := p.nextDueLocked(); next != 0 {

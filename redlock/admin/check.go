@@ -283,6 +283,10 @@ func (n *node) findings() (found []Finding) {
 		seen += fmt.Sprintf(", Redis %s, running for %v", version, uptime)
 	}
 	add(LevelOK, "reach", seen, "", "")
+	if cmp.Or(n.info["redis_mode"], n.info["server_mode"]) == "sentinel" {
+		add(LevelError, "role", "a Sentinel", endsAvailable, "list its master instead")
+		return found // Everything else is a consequence.
+	}
 	if n.roundTrip > n.locker.Timeout/6 {
 		add(LevelWarning, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Timeout),
 			"availability: on a bad day the replies come too late", "raise WithNodeTimeout, or use nodes that are closer")
