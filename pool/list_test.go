@@ -22,7 +22,7 @@ func TestListsAreSplitBetweenAddressesOnly(t *testing.T) {
 		{"a:1", "unix://:p,w@/my dir/a?db=1", "unix:///b"},
 	} {
 		for _, separator := range []string{",", ", ", ",,", " ", ";", "\t", "\r\n"} {
-			got, err := pool.SplitAddresses("\uFEFF"+strings.Join(want, separator)+separator)
+			got, err := pool.SplitAddresses("\uFEFF" + strings.Join(want, separator) + separator)
 			require.NoError(t, err)
 			assert.Equal(t, want, got)
 		}

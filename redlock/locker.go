@@ -160,7 +160,7 @@ func (l *Locker) Nodes() []pool.Stat {
 // It returns
 //   - ErrNoQuorum when too few nodes replied for longer than [WithOutageTolerance], or at
 //     once if their failures are permanent
-//   - ErrTaken or ErrNoQuorum after the only attempt, with WithMaxWait(0)
+//   - ErrTaken or ErrNoQuorum after the only attempt, with WithMaxWait(0), or after [WithMaxAttempts]
 //   - the context's error and cause when ctx ended, or context.DeadlineExceeded after WithMaxWait. The error is also the
 //     outcome of the last attempt: usually ErrTaken, and ErrNoQuorum if the deadline passed while the nodes hung
 //   - ErrTaken at once if ctx is the context of this Locker's lock on name (see [Lock.Context]). With

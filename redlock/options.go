@@ -41,6 +41,7 @@ type lockConfig struct {
 	driftFactor     float64
 	minValidity     time.Duration
 	maxWait         time.Duration
+	maxAttempts     int
 	minDelay        time.Duration
 	maxDelay        time.Duration
 	outageTolerance time.Duration
@@ -125,6 +126,13 @@ func WithMaxWait(d time.Duration) LockOption {
 	return lockOption(func(c *lockConfig) { c.maxWait = d })
 }
 
+// WithMaxAttempts limits how many attempts Acquire and Do make. They then return the error of the
+// last attempt. Default 0: no limit. It must not be negative.
+//
+// It does not limit the time: a waiter can sleep for seconds between attempts, and makes none while
+// it is behind other callers of this Locker. Use [WithMaxWait] for that.
+func WithMaxAttempts(n int) LockOption { return lockOption(func(c *lockConfig) { c.maxAttempts = n }) }
+
 // WithRetryDelay sets how often waiters try again if no release notifies them: the holder uses another library, or the
 // nodes forbid notifications. Each pause is random between the two. Default 50 ms to 250 ms; 0 < shortest ≤ longest, and
 // 366 days at most. Shorter finds a free lock sooner and puts more load on the nodes.
@@ -158,7 +166,7 @@ func WithMaxHold(d time.Duration) LockOption {
 
 // WithMinHold keeps others out until d after the acquisition, even if the lock is released earlier: Release then makes
 // the keys expire at that time. It returns ErrNoQuorum if too few nodes confirm that. Default 0. It must not exceed
-// [WithMaxHold], nor 366 days.
+// [WithMaxHold], nor 366 days. Unless it is 0, it must be at least 1 ms.
 //
 // It is for jobs that start by the clock on many replicas: one whose clock is behind must not run the job again. d must be
 // longer than [WithMaxWait] plus the largest difference between the clocks, and shorter than the time between two runs. A
@@ -296,6 +304,8 @@ func (c *lockConfig) validate() error {
 		return refuse("WithMinValidity(%v): negative", c.minValidity)
 	case c.minValidity >= usable:
 		return refuse("WithMinValidity(%v): a TTL of %v less drift is %v", c.minValidity, c.ttl, usable)
+	case c.maxAttempts < 0:
+		return refuse("WithMaxAttempts(%d): negative", c.maxAttempts)
 	case c.maxWait < 0:
 		return refuse("WithMaxWait(%v): negative", c.maxWait)
 	case c.minDelay <= 0 || c.maxDelay < c.minDelay || c.maxDelay > clock.Longest:
@@ -306,6 +316,8 @@ func (c *lockConfig) validate() error {
 		return refuse("WithMaxHold(%v): neither 0 nor between %v and %v", c.maxHold, minTTL, clock.Longest)
 	case c.minHold < 0 || c.minHold > clock.Longest:
 		return refuse("WithMinHold(%v): not between 0 and %v", c.minHold, clock.Longest)
+	case c.minHold > 0 && c.minHold < time.Millisecond:
+		return refuse("WithMinHold(%v): less than 1ms; the unit may be missing", c.minHold)
 	case c.maxHold > 0 && c.maxHold < c.minHold:
 		return refuse("WithMinHold(%v): longer than WithMaxHold(%v)", c.minHold, c.maxHold)
 	case c.maxHold > 0 && c.maxHold <= c.minValidity:

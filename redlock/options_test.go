@@ -67,6 +67,8 @@ func TestLockOptionsThatMakeNoSenseAreRefused(t *testing.T) {
 			[]redlock.LockOption{redlock.WithMaxHold(time.Second), redlock.WithMinValidity(2 * time.Second)},
 			[]string{"WithMaxHold(1s)", "2s"},
 		},
+		{[]redlock.LockOption{redlock.WithMinHold(60)}, []string{"WithMinHold(60ns)", "unit"}},
+		{[]redlock.LockOption{redlock.WithMaxAttempts(-1)}, []string{"WithMaxAttempts(-1)"}},
 		{[]redlock.LockOption{nil}, []string{"option 1 is nil"}},
 		{[]redlock.LockOption{redlock.WithFencing(true), nil}, []string{"option 2 is nil"}},
 	}

@@ -35,7 +35,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 	c := contender{target: t, locker: l, line: line}
 	defer c.end()
 	c.begin(ctx)
-	for {
+	for attempt := 1; ; attempt++ {
 		k, err := c.compete(ctx)
 		if k == nil {
 			return nil, err
@@ -55,7 +55,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		line.last.Store(failed)
 		c.attempts++
 		switch {
-		case c.exhausted():
+		case c.exhausted(), attempt == t.maxAttempts:
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
 			l.pacer.reachedQuorum()
