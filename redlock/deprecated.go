@@ -18,4 +18,4 @@ type Reclaimed = CleanedUp
 // NodeVote is the former name of the elements of an event's Votes.
 //
 // Deprecated: Use [NodeError]. The field Node is now Addr.
-type NodeVote = NodeError
+type NodeVote = NodeError //nolint:errname // Existing programs use this name.

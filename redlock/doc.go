@@ -43,6 +43,7 @@
 //   - [WithAutoRenew], on in Do, otherwise off: renew in the background
 //   - [WithFencing], off: give each holder a larger number than the one before
 //   - [WithOutageTolerance], 5 s: how long to keep trying while too few nodes reply
+//   - [WithMaxAttempts], no limit: how many attempts to make
 //   - [WithRetryDelay], 50 to 250 ms: how often to try if the holder notifies nobody
 //   - [WithMinValidity], 0: how much time a new lock must have left
 //   - [WithDriftFactor], 0.16: by how much the rates of clocks may differ

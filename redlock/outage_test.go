@@ -66,7 +66,7 @@ func TestADeadlineThatPassesWhileTheNodesHangIsAnOutage(t *testing.T) {
 							name += strconv.Itoa(i)
 						}
 						_, err := acquire(ctx, name)
-						assert.ErrorIs(t, err, redlock.ErrNoQuorum)
+						assert.ErrorIs(t, err, redlock.ErrNoQuorum) //nolint:testifylint // Only the goroutine of the test may call require.
 						assert.ErrorIs(t, err, context.DeadlineExceeded)
 					})
 				}

@@ -121,7 +121,7 @@ func TestSpreadingHasABoundedCost(t *testing.T) {
 					time.Sleep(redlock.DefaultTTL / 2)
 					require.NoError(t, k.Renew(t.Context()))
 				}
-				require.EqualValues(t, renewals+tc.rounds, calls(c)[0]-before)
+				require.Equal(t, renewals+tc.rounds, calls(c)[0]-before)
 			})
 		})
 	}
