@@ -19,22 +19,22 @@ import (
 func newBench(after rest) *cli.Command {
 	return &cli.Command{
 		Name:  "bench",
-		Usage: "measure how fast this cluster grants and releases locks, from here",
+		Usage: "measure how fast the nodes grant and release locks, from here",
 		Description: `Acquires and releases locks with random names, and prints how long that took. The
 locks are gone afterwards.
 
 The exit status is 0 if anything could be measured, and 194 if too few nodes replied.`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "duration", Usage: "how long to measure", Value: 5 * time.Second},
+			&durationFlag{Name: "duration", Usage: "how long to measure", Value: 5 * time.Second},
 			&cli.IntFlag{Name: "concurrency", Aliases: []string{"c"}, Usage: "how many locks to acquire at the same time", Value: 1},
-			&cli.DurationFlag{Name: "ttl", Usage: "the TTL of the locks", Value: redlock.DefaultTTL},
+			&durationFlag{Name: "ttl", Usage: "the TTL of the locks", Value: redlock.DefaultTTL},
 			&cli.BoolFlag{Name: "fence", Usage: "use fencing tokens"},
 		},
 		Action: func(ctx context.Context, c *cli.Command) error {
 			duration, concurrency := c.Duration("duration"), c.Int("concurrency")
 			switch operands := after.operands(c); {
 			case len(operands) > 0:
-				return usage("bench: unexpected argument %q", operands[0])
+				return usage("bench: unexpected argument %s", quoteArgument(operands[0]))
 			case duration <= 0:
 				return usage("bench: duration of %v: want more than 0", duration)
 			case concurrency < 1 || concurrency > 10_000:
@@ -49,7 +49,7 @@ The exit status is 0 if anything could be measured, and 194 if too few nodes rep
 			if err != nil {
 				return err
 			}
-			b.Nodes = len(nodes(c))
+			b.Nodes = len(locker.Nodes())
 			if c.Bool(flagJSON) {
 				err = writeJSON(c.Root().Writer, b)
 			} else {
@@ -99,7 +99,7 @@ func measure(ctx context.Context, locker *redlock.Locker, duration time.Duration
 			for ctx.Err() == nil {
 				if err := b.pair(ctx, locker, fmt.Sprintf("%s:%d", name, i)); err != nil && ctx.Err() == nil {
 					b.fail(err)
-					pause(ctx, 20*time.Millisecond) // a cluster in trouble needs no more of it
+					pause(ctx, 20*time.Millisecond) // backs off from nodes in trouble
 				}
 			}
 		})

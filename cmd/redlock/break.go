@@ -27,12 +27,12 @@ holder turned up, and 194 if too few nodes replied.`,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask"},
 		},
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			name, err := after.operand(c, "name of a lock")
 			if err != nil {
 				return err
 			}
-			status, err := cluster.Inspect(ctx, name)
+			status, err := a.Inspect(ctx, name)
 			if err != nil {
 				return err
 			}
@@ -42,7 +42,7 @@ holder turned up, and 194 if too few nodes replied.`,
 					return err
 				}
 			}
-			if err := cluster.Break(ctx, status); err != nil {
+			if err := a.Break(ctx, status); err != nil {
 				return err
 			}
 			return tellBroken(c, status, held)

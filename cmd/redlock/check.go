@@ -25,11 +25,11 @@ warnings. A warning becomes a problem when something else fails.`,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "strict", Usage: "the exit status is 1 for warnings as well"},
 		},
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			if operands := after.operands(c); len(operands) > 0 {
-				return usage("check: unexpected argument %q", operands[0])
+				return usage("check: unexpected argument %s", quoteArgument(operands[0]))
 			}
-			report, err := cluster.Check(ctx)
+			report, err := a.Check(ctx)
 			if err != nil {
 				return err
 			}

@@ -24,11 +24,11 @@ Real nodes are not harmed: only the demo's own connections fail. The lock has a 
 
 The exit status is 0 if the lock was held, and never by two at once. Otherwise it is 1.`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "duration", Usage: "how long the contenders run", Value: 10 * time.Second},
+			&durationFlag{Name: "duration", Usage: "how long the contenders run", Value: 10 * time.Second},
 		},
 		Action: func(ctx context.Context, c *cli.Command) error {
 			if operands := after.operands(c); len(operands) > 0 {
-				return usage("demo: unexpected argument %q", operands[0])
+				return usage("demo: unexpected argument %s", quoteArgument(operands[0]))
 			}
 			options := demo.Options{Nodes: nodes(c), Duration: c.Duration("duration"), Out: c.Root().Writer}
 			if options.Duration < minDemo || options.Duration > maxDemo {
@@ -36,7 +36,7 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 			}
 			if len(options.Nodes) > 0 {
 				var err error
-				if _, options.Reach, err = cluster(c, logger(c), nil); err != nil {
+				if options.Nodes, options.Reach, err = nodeOptions(c, logger(c), nil); err != nil {
 					return err
 				}
 			}

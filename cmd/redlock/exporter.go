@@ -28,7 +28,7 @@ unless --listen says otherwise.`,
 			&cli.StringFlag{Name: "listen", Usage: "the `ADDRESS` to serve on", Value: "127.0.0.1:9379"},
 			everyFlag(),
 		},
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			pattern, err := after.pattern(c)
 			if err != nil {
 				return err
@@ -40,7 +40,7 @@ unless --listen says otherwise.`,
 			if _, err := fmt.Fprintf(c.Root().Writer, "http://%s\n", listener.Addr()); err != nil {
 				return err
 			}
-			return exporter.Serve(ctx, listener, cluster, pattern, c.Duration("every"))
+			return exporter.Serve(ctx, listener, a, pattern, c.Duration("every"))
 		}),
 	}
 }

@@ -19,12 +19,12 @@ func newInspect(after rest) *cli.Command {
 		ArgsUsage: "NAME",
 		Description: `The exit status is 0 if the lock is held, 1 if it is not, and 194 if too few nodes
 could say who holds it.`,
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			name, err := after.operand(c, "name of a lock")
 			if err != nil {
 				return err
 			}
-			status, err := cluster.Inspect(ctx, name)
+			status, err := a.Inspect(ctx, name)
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ func (r rest) operand(c *cli.Command, what string) (string, error) {
 	case 1:
 		return operands[0], nil
 	}
-	return "", usage("%s: unexpected argument %q", c.Name, operands[1])
+	return "", usage("%s: unexpected argument %s", c.Name, quoteArgument(operands[1]))
 }
 
 // statusText shows a status to people.

@@ -4,8 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"strconv"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/redquorum/go-redlock/redlock"
@@ -54,7 +57,7 @@ func outcome(err error, status int) string {
 }
 
 func describeError(err error, status int) errorReport {
-	r := errorReport{Outcome: outcome(err, status), Status: status, Message: err.Error()}
+	r := errorReport{Outcome: outcome(err, status), Status: status, Message: message(err)}
 	var failed *redlock.QuorumError
 	if errors.As(err, &failed) {
 		for i := range failed.Nodes {
@@ -69,7 +72,28 @@ func describeError(err error, status int) errorReport {
 }
 
 // writeJSON writes one value on a line.
-func writeJSON(w io.Writer, value any) error { return json.NewEncoder(w).Encode(value) }
+func writeJSON(w io.Writer, value any) error {
+	text, err := json.Marshal(value)
+	if err == nil {
+		_, err = fmt.Fprintln(w, harmlessJSON(text))
+	}
+	return err
+}
+
+// harmlessJSON escapes the unprintable characters in compact JSON, which a terminal might obey.
+func harmlessJSON(text []byte) string {
+	var escaped []byte
+	for _, r := range string(text) {
+		if strconv.IsPrint(r) {
+			escaped = utf8.AppendRune(escaped, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	return string(escaped)
+}
 
 // nameReport is the name of a lock. Names are bytes, and JSON is text: each byte
 // that is none becomes the same U+FFFD. Then Bytes tells which lock it is.

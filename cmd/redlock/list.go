@@ -23,7 +23,7 @@ string with a TTL can look like a lock: use --key-prefix.
 
 The list is complete as long as a quorum of nodes replies; otherwise the exit status is
 194.`,
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			pattern, err := after.pattern(c)
 			if err != nil {
 				return err
@@ -34,7 +34,7 @@ The list is complete as long as a quorum of nodes replies; otherwise the exit st
 					return err
 				}
 			}
-			for status, err := range cluster.List(ctx, pattern) {
+			for status, err := range a.List(ctx, pattern) {
 				switch {
 				case err != nil:
 				case asJSON:

@@ -313,8 +313,8 @@ func TestOperatingCommandsRefuseNonsense(t *testing.T) {
 		"inspect redlock:":  "reserved",
 		"list a b":          `list: unexpected argument "b"`,
 		"watch a b":         `watch: unexpected argument "b"`,
-		"watch --stuck -1s": "WithStuckAfter(-1s)",
-		"watch --every 0s":  "WithInterval(0s)",
+		"watch --stuck -1s": "--stuck -1s",
+		"watch --every 0s":  "--every 0s",
 		"break -y":          "break: no name of a lock",
 		"check a":           `check: unexpected argument "a"`,
 	} {

@@ -16,12 +16,18 @@ import (
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	args, rest := cutRest(args)
 	root := newRoot(rest)
+	root.DisableSliceFlagSeparator = true // Only the parser of addresses can tell where one ends.
 	for _, c := range root.Commands {
+		c.DisableSliceFlagSeparator = true
 		if c.OnUsageError == nil {
 			c.OnUsageError = onUsageError
 		}
 		// For --help after the name of a lock, which the library takes for a topic.
-		c.CommandNotFound = func(ctx context.Context, c *cli.Command, _ string) { _ = cli.ShowCommandHelp(ctx, root, c.Name) }
+		c.CommandNotFound = func(ctx context.Context, c *cli.Command, _ string) {
+			if !helpMeantForJob(c, args) {
+				_ = cli.ShowCommandHelp(ctx, root, c.Name)
+			}
+		}
 	}
 	root.Reader, root.Writer, root.ErrWriter = stdin, stdout, stderr
 	parsed := false
@@ -30,6 +36,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return ctx, nil
 	}
 	err := root.Run(ctx, args)
+	if !parsed && helpMeantForJob(root.Command("run"), args) {
+		err = &exitError{exitRunUsage, fmt.Errorf("run: nothing was run, because -h asks for help; %w", errNoSeparator)}
+	}
 	status, silent := exitStatus(err)
 	if status == exitFailed && !parsed {
 		status = exitUsage // a wrong environment variable: the library calls no OnUsageError
@@ -49,9 +58,12 @@ func tell(root *cli.Command, err error, status int) {
 		_ = writeJSON(root.ErrWriter, failure{describeError(err, status)})
 		return
 	}
-	text := "redlock: " + harmless(strings.TrimPrefix(err.Error(), "redlock: "))
-	if status == exitUsage || status == exitRunUsage {
+	text := "redlock: " + harmless(strings.TrimPrefix(message(err), "redlock: "))
+	switch status {
+	case exitUsage:
 		text += "\nSee redlock --help."
+	case exitRunUsage:
+		text += "\nSee redlock run --help."
 	}
 	_, _ = fmt.Fprintln(root.ErrWriter, text)
 }
@@ -79,7 +91,7 @@ func newRoot(after rest) *cli.Command {
 	return &cli.Command{
 		Name:  "redlock",
 		Usage: "locks on a majority of independent Redis masters",
-		Flags: append(clusterFlags(),
+		Flags: append(nodeFlags(),
 			&cli.BoolFlag{Name: flagJSON, Usage: "print JSON, one value on each line, also for errors and logs"},
 			&cli.BoolFlag{Name: flagVerbose, Aliases: []string{"v"}, Usage: "log events of nodes and locks to standard error"},
 			// Not the library's own version flag: that is a variable of its
@@ -111,7 +123,7 @@ func newRoot(after rest) *cli.Command {
 				_, err := fmt.Fprintln(c.Writer, "redlock "+version())
 				return err
 			case c.Args().Present():
-				return usage("unknown command %q", c.Args().First())
+				return usage("unknown command %s", quoteArgument(c.Args().First()))
 			}
 			return cli.ShowRootCommandHelp(c)
 		},

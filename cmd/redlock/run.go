@@ -38,8 +38,9 @@ CMD uses the standard input and output of this command, and receives its signals
 The environment of CMD has REDLOCK_NAME (several names are separated by newlines),
 REDLOCK_TOKEN, and with --fence also REDLOCK_FENCING_TOKEN.
 
-If the lock is lost, CMD and its process group get SIGTERM, and after the grace
-period SIGKILL. If the lock cannot be renewed, they are stopped before it ends.
+If the lock is lost, CMD and its descendants (on Linux; elsewhere its process group)
+get SIGTERM, and after the grace period SIGKILL.
+If the lock cannot be renewed, they are stopped before it ends.
 
 The exit status is that of CMD, or
 
@@ -52,17 +53,21 @@ The exit status is that of CMD, or
    196     the command line is wrong
    197     any other failure of redlock itself`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "ttl", Usage: "how long the lock stays if this command is killed", Value: runTTL},
-			&cli.DurationFlag{Name: "wait", Usage: "wait no longer than this for the lock (default: unlimited)", HideDefault: true},
-			&cli.BoolFlag{Name: "try", Usage: "do not wait for the lock: make one attempt"},
-			&cli.DurationFlag{
+			&durationFlag{Name: "ttl", Usage: "how long the lock stays if this command is killed", Value: runTTL},
+			&durationFlag{Name: "wait", Usage: "wait no longer than this for the lock (default: unlimited)", HideDefault: true},
+			&durationFlag{
+				Name: "timeout", Aliases: []string{"w"}, Config: durationConfig{bareSeconds: true}, HideDefault: true,
+				Usage: "--wait as in flock: a number without a unit means seconds, and 0 means --try",
+			},
+			&cli.BoolFlag{Name: "try", Aliases: []string{"n", "nonblock"}, Usage: "do not wait for the lock: make one attempt"},
+			&durationFlag{
 				Name: "outage-tolerance", Usage: "how long to keep trying while too few nodes reply",
 				Value: redlock.DefaultOutageTolerance,
 			},
 			&cli.BoolFlag{Name: "fence", Usage: "give CMD a fencing token: a number larger than that of every earlier holder; all runs must use --fence"},
-			&cli.DurationFlag{Name: "min-hold", Usage: "keep the lock for at least this long, even if CMD ends earlier", HideDefault: true},
-			&cli.DurationFlag{Name: "max-hold", Usage: "hold the lock for at most this long, and stop CMD before that", HideDefault: true},
-			&cli.DurationFlag{
+			&durationFlag{Name: "min-hold", Usage: "keep the lock for at least this long, even if CMD ends earlier", HideDefault: true},
+			&durationFlag{Name: "max-hold", Usage: "hold the lock for at most this long, and stop CMD before that", HideDefault: true},
+			&durationFlag{
 				Name: "grace", HideDefault: true,
 				Usage: "the time between SIGTERM and SIGKILL (default: 5s, or a third of --ttl or --max-hold if that is less)",
 			},
@@ -73,6 +78,9 @@ The exit status is that of CMD, or
 			},
 		},
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error {
+			if after == nil {
+				err = fmt.Errorf("%w; %w", err, errNoSeparator)
+			}
 			return &exitError{exitRunUsage, err}
 		},
 		Action: func(ctx context.Context, c *cli.Command) error {
@@ -88,15 +96,16 @@ The exit status is that of CMD, or
 // runner is one execution of redlock run.
 type runner struct {
 	*cli.Command
-	log   *slog.Logger
-	names []string
-	child *exec.Cmd
-	grace time.Duration
+	log      *slog.Logger
+	warnings *slog.Logger // prints even without --verbose
+	names    []string
+	child    *exec.Cmd
+	grace    time.Duration
 }
 
 // newRunner returns a runner even if it returns an error.
 func newRunner(c *cli.Command, command rest) (*runner, error) {
-	r := &runner{Command: c, log: logger(c), names: c.Args().Slice()}
+	r := &runner{Command: c, log: logger(c), warnings: loggerAt(c, slog.LevelWarn), names: c.Args().Slice()}
 	ttl, longest := c.Duration("ttl"), c.Duration("max-hold")
 	r.grace = c.Duration("grace")
 	if !c.IsSet("grace") {
@@ -117,6 +126,8 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		return r, usage("run: --try does not --wait")
 	case c.IsSet("wait") && c.Duration("wait") <= 0:
 		return r, usage("run: --wait %v: want more than 0; --try makes one attempt", c.Duration("wait"))
+	case c.IsSet("timeout") && (c.Bool("try") || c.IsSet("wait")):
+		return r, usage("run: give only one of -w, --wait and --try")
 	case ttl <= 0:
 		return r, usage("run: --ttl %v: want more than 0", ttl)
 	case r.grace < 0 || r.grace > ttl/2:
@@ -126,6 +137,7 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	case code < 0 || code > 255:
 		return r, usage("run: --conflict-exit-code %d: want 0 to 255", code)
 	}
+	warnOfMisreadNames(r.warnings, r.names)
 	r.child = exec.Command(command[0], command[1:]...)
 	r.child.Stdin, r.child.Stdout, r.child.Stderr = c.Root().Reader, c.Root().Writer, c.Root().ErrWriter
 	// Now, for nobody should wait for a lock and then find a spelling mistake.
@@ -190,6 +202,8 @@ func (r *runner) run(ctx context.Context) error {
 		}
 	}
 	switch {
+	case err != nil && released != nil && !errors.Is(released, redlock.ErrLost):
+		return fmt.Errorf("%w; release not confirmed", err)
 	case err != nil:
 		return err
 	case errors.Is(released, redlock.ErrLost):
@@ -197,7 +211,7 @@ func (r *runner) run(ctx context.Context) error {
 	case released != nil && kept < r.Duration("min-hold") && result.Status == exitOK:
 		return &exitError{exitRunFailed, fmt.Errorf("%w; others may get the lock before the minimum hold is over", released)}
 	case released != nil:
-		r.log.Warn("release not confirmed; the lock ends with its TTL at the latest", "names", r.names, "reason", released)
+		r.warnings.Warn("release not confirmed; the lock ends with its TTL at the latest", "names", r.names, "reason", released)
 	default:
 		r.log.Info("released", "names", r.names)
 	}
@@ -216,8 +230,8 @@ func (r *runner) connect() (*redlock.Locker, error) {
 		redlock.WithMinHold(r.Duration("min-hold")),
 		redlock.WithMaxHold(r.Duration("max-hold")),
 	}
-	if r.IsSet("wait") {
-		opts = append(opts, redlock.WithMaxWait(r.Duration("wait")))
+	if wait := cmp.Or(r.Duration("wait"), r.Duration("timeout")); wait != 0 {
+		opts = append(opts, redlock.WithMaxWait(wait))
 	}
 	if r.IsSet("owner") {
 		opts = append(opts, redlock.WithOwner(r.String("owner")))
@@ -226,7 +240,7 @@ func (r *runner) connect() (*redlock.Locker, error) {
 }
 
 func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
-	if r.Bool("try") {
+	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
 		return locker.TryAcquireAll(ctx, r.names)
 	}
 	return locker.AcquireAll(ctx, r.names)

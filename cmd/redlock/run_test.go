@@ -132,10 +132,10 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --nonsense job -- true", 196, "flag provided but not defined: -nonsense"},
 		{"run --ttl never job -- true", 196, "invalid value"},
 		{"run --ttl -5s job -- true", 196, "run: --ttl -5s"},
-		{"run --ttl 1ms job -- true", 196, "WithTTL(1ms)"},
+		{"run --ttl 1ms job -- true", 196, "--ttl 1ms"},
 		{"run --ttl 10s --grace 6s job -- true", 196, "--grace 6s: want 0 to half of --ttl 10s"},
 		{"run --max-hold 1s --grace 2s job -- true", 196, "--grace 2s: want less than --max-hold 1s"},
-		{"run --min-hold 2s --max-hold 1s job -- true", 196, "WithMinHold(2s)"},
+		{"run --min-hold 2s --max-hold 1s job -- true", 196, "--min-hold 2s"},
 		{"run --try --wait 1s job -- true", 196, "--try does not --wait"},
 		{"run --wait 0s job -- true", 196, "--wait 0s: want more than 0"},
 		{"run -E 256 job -- true", 196, "--conflict-exit-code 256: want 0 to 255"},
@@ -263,7 +263,7 @@ func TestALockThatCannotBeRenewedStopsTheCommandBeforeItEnds(t *testing.T) {
 	assert.Equal(t, "told", p.line())
 	assert.Less(t, time.Since(acquired), ttl-time.Second)
 	assert.Equal(t, 195, p.status())
-	assert.Regexp(t, `^redlock: the lock is running out: renew "job": no quorum of nodes: .*connection refused; the command was stopped\n$`,
+	assert.Regexp(t, `^redlock: the lock is running out: renew "job": no quorum of nodes: .*connection refused; the command was stopped; release not confirmed\n$`,
 		oneOutageText(p.stderr.String()))
 }
 

@@ -20,14 +20,14 @@ func TestNoOutputShowsAPassword(t *testing.T) {
 		repeating = append(repeating, "redis://:"+password+"@"+addr)
 	}
 	for name, nodes := range map[string]string{
-		"a server that repeats it":  strings.Join(repeating, ","),
-		"a comma in the password":   "redis://:" + password + "," + password + "@host",
-		"a slash in the password":   "redis://:x/" + password + "@host",
-		"a port that is no number":  "redis://:" + password + "@host:x",
-		"an unknown scheme":         "http://:" + password + "@host",
-		"a forgotten scheme":        "bob:" + password + "@host:1",
-		"a scheme of another kind":  "redis:" + password + "@host:1",
-		"an escape that is not one": "redis://:%zz" + password + "@host",
+		"a server that repeats it":    strings.Join(repeating, ","),
+		"a server, and a comma in it": "redis://:" + password + "," + password + "@" + cluster.Node(0).Addr(),
+		"a slash in the password":     "redis://:x/" + password + "@host",
+		"a port that is no number":    "redis://:" + password + "@host:x",
+		"an unknown scheme":           "http://:" + password + "@host",
+		"a forgotten scheme":          "bob:" + password + "@host:1",
+		"a scheme of another kind":    "redis:" + password + "@host:1",
+		"an escape that is not one":   "redis://:%zz" + password + "@host",
 	} {
 		for _, args := range [][]string{
 			{"inspect", "job"},

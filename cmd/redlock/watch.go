@@ -36,16 +36,16 @@ receive each line as JSON.
 that begin and end between two listings are not seen. Interrupt it to end it; the exit
 status is then 0.`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "stuck", Usage: "report locks that are held for longer than this", HideDefault: true},
+			&durationFlag{Name: "stuck", Usage: "report locks that are held for longer than this", HideDefault: true},
 			&cli.BoolFlag{Name: "publish", Usage: "also publish each line as JSON on the channel redlock:notices of all nodes"},
 			everyFlag(),
 		},
-		Action: onCluster(func(ctx context.Context, c *cli.Command, cluster *admin.Admin) error {
+		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
 			pattern, err := after.pattern(c)
 			if err != nil {
 				return err
 			}
-			notices, err := cluster.Watch(ctx, pattern,
+			notices, err := a.Watch(ctx, pattern,
 				admin.WithStuckAfter(c.Duration("stuck")), admin.WithInterval(c.Duration("every")))
 			if err != nil {
 				return err
@@ -59,7 +59,7 @@ status is then 0.`,
 				if err != nil {
 					return err
 				}
-				line := string(text)
+				line := harmlessJSON(text)
 				if !c.Bool(flagJSON) {
 					line = noticeLine(n)
 				}
@@ -67,7 +67,7 @@ status is then 0.`,
 					return err
 				}
 				if c.Bool("publish") {
-					if err := cluster.Publish(context.WithoutCancel(ctx), string(text)); err != nil {
+					if err := a.Publish(context.WithoutCancel(ctx), string(text)); err != nil {
 						status, _ := exitStatus(err)
 						tell(c.Root(), fmt.Errorf("not published: %w", err), status)
 					}
@@ -79,7 +79,7 @@ status is then 0.`,
 }
 
 func everyFlag() cli.Flag {
-	return &cli.DurationFlag{Name: "every", Usage: "the pause between two listings of the locks", Value: admin.DefaultInterval}
+	return &durationFlag{Name: "every", Usage: "the pause between two listings of the locks", Value: admin.DefaultInterval}
 }
 
 // noticeLine has fixed columns, and last what may be long.

@@ -1,0 +1,165 @@
+//go:build unix
+
+package main
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestWhatPeopleTypeWorksOrIsExplained(t *testing.T) {
+	node := redlocktest.Start(t, 1).Node(0)
+	node.Set("taken", "by somebody else", time.Hour)
+	for _, test := range []struct {
+		env, args string
+		status    int
+		want      string
+	}{
+		{"KEY_PREFIX=lock:\r", "run job -- true", 196, `"lock:\r"`},
+		{"KEY_PREFIX=lock: ", "list", 2, "a space"},
+		{`KEY_PREFIX="lock:"`, "list", 2, "quotes"},
+		{`KEY_PREFIX="lock:"`, `run -n --key-prefix "lock:" taken -- true`, 0, ""},
+		{"KEY_PREFIX=ta", "run -n ken -- true", 193, "ken"},
+		{"", "run -w 0 taken -- true", 193, "taken"},
+		{"", "run -w 60 --max-hold 1d job -- true", 0, ""},
+		{"", "run --ttl 30 job -- true", 196, "--ttl: missing unit: write 30s"},
+		{"", "run job dump -h db1", 196, `put "--"`},
+		{"", "run job dump -h db1 -U me", 196, `put "--"`},
+		{"", "run job ls -l", 196, `put "--"`},
+		{"", "run job ls -- true", 0, "also a program"},
+		{"", "run --fence false job -- true", 0, "--fence=false"},
+		{"RESTART_GUARD=10s\r", "run job -- true", 196, "--restart-guard 10s: shorter than --ttl"},
+		{"TLS_KEY=-----BEGIN hunter2", "--tls-cert /dev/null list", 2, "want a file name"},
+		{"PASSWORD_FILE=hunter2", "list", 2, "cannot read"},
+		{"", "redis://:hunter2@127.0.0.1 list", 2, "put quotes"},
+		{"", "--tls-insecure --tls-ca ca.pem list", 2, "only one"},
+	} {
+		env := []string{"REDLOCK_NODES=" + node.Addr(), "REDLOCK_NODE_TIMEOUT=1m", "REDLOCK_" + test.env}
+		status, _, errs := program(t.Context(), env, strings.Fields(test.args)...)
+		assert.Equal(t, test.status, status, "%v: %s", test, errs)
+		assert.Contains(t, errs, test.want, test)
+		assert.Equal(t, test.want == "", errs == "", "%v: %s", test, errs)
+		assert.NotContains(t, errs, "hunter2")
+	}
+}
+
+func TestAFailedReleaseIsReported(t *testing.T) {
+	node := redlocktest.Start(t, 1).Node(0)
+	gate := filepath.Join(t.TempDir(), "gate")
+	out := &watched{glyphs: "!", seen: func() {
+		node.Stop()
+		assert.NoError(t, os.WriteFile(gate, nil, 0o600))
+	}}
+	var errs buffer
+	status := run(t.Context(), []string{
+		"redlock", "--nodes", node.Addr(), "run", "job", "--", "sh", "-c", `echo !; until test -e "$0"; do sleep 0.05; done`, gate,
+	}, strings.NewReader(""), struct{ io.Writer }{out}, &errs) // The wrapper hides ReadFrom, which would bypass Write.
+	assert.Equal(t, exitOK, status)
+	assert.Contains(t, errs.String(), "release not confirmed")
+}
+
+func TestThePasswordFileIsReadAgainHoweverItWasSaved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(path, []byte("old"), 0o600))
+	credentials, err := fileCredentials("ann", path, slog.New(slog.DiscardHandler), nil)
+	require.NoError(t, err)
+	for _, test := range []struct{ saved, want string }{
+		{"a b \n", "a b "}, {"\ufeffc\r\n\r\n", "c"}, {"\xff\xfed\x00\n\x00", "d"}, {"", "d"}, {"two\nlines", "d"},
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(test.saved), 0o600))
+		user, password, err := credentials(t.Context())
+		require.NoError(t, err)
+		assert.Equal(t, "ann:"+test.want, user+":"+password)
+	}
+}
+
+// saveCertificate saves a new certificate for "node" and its key, with a BOM, CRLF and indentation.
+func saveCertificate(t *testing.T, path string) *x509.Certificate {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	template := &x509.Certificate{DNSNames: []string{"node"}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	require.NoError(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	require.NoError(t, err)
+	text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) +
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	require.NoError(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n  ")), 0o600))
+	cert, err := x509.ParseCertificate(der)
+	require.NoError(t, err)
+	return cert
+}
+
+func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "both.pem")
+	old := saveCertificate(t, path)
+	c := &cli.Command{Flags: nodeFlags(), Writer: io.Discard}
+	require.NoError(t, c.Run(t.Context(), []string{"redlock", "--tls-ca", path, "--tls-cert", path}))
+	config, err := tlsConfig(c, slog.Default(), []pool.Address{{Endpoint: "node:1"}})
+	require.NoError(t, err)
+	verify := func(name string, chain ...*x509.Certificate) error {
+		return config.VerifyConnection(tls.ConnectionState{ServerName: name, PeerCertificates: chain})
+	}
+	require.NoError(t, verify("node", old))
+	renewed := saveCertificate(t, path)
+	require.NoError(t, verify("node", renewed))
+	require.Error(t, verify("node", old))
+	require.Error(t, verify("other", renewed))
+	require.Error(t, verify("", renewed))
+	pair, err := config.GetClientCertificate(&tls.CertificateRequestInfo{
+		Version: tls.VersionTLS13, SignatureSchemes: []tls.SignatureScheme{tls.Ed25519},
+	})
+	require.NoError(t, err)
+	assert.Equal(t, [][]byte{renewed.Raw}, pair.Certificate)
+
+	config, err = tlsConfig(c, slog.Default(), []pool.Address{{Endpoint: "127.0.0.1:1"}})
+	require.NoError(t, err)
+	assert.False(t, config.InsecureSkipVerify)
+	assert.NotNil(t, config.RootCAs)
+}
+
+func FuzzADayAddsTwentyFourHours(f *testing.F) {
+	for _, seed := range []string{"12h", "0.5s", "2562047h", "5min", "-1h"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if got, err := parseDuration("1d" + text); err == nil {
+			want, err := time.ParseDuration("24h" + text)
+			require.NoError(t, err)
+			assert.Equal(t, want, got)
+		}
+	})
+}
+
+func FuzzFilesLoseTheirCarriageReturns(f *testing.F) {
+	f.Add([]byte("\xff\xfea\x00\r\x00\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		password, err := parsePassword(data)
+		assert.Equal(t, err != nil, password == "")
+		assert.NotContains(t, password+string(cleanPEM(data)), "\r")
+	})
+}
+
+func TestJSONEscapesWhatATerminalMightObey(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, writeJSON(&out, "é\u009b\u202e\U000e0001"))
+	assert.Equal(t, `"é\u009b\u202e\udb40\udc01"`+"\n", out.String())
+}

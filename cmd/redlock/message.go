@@ -1,0 +1,49 @@
+package main
+
+import (
+	"crypto/tls"
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+var (
+	optionName  = regexp.MustCompile(`\b(With[A-Z]\w+)(?:\(([^()]*)\))?`)
+	optionFlags = map[string]string{
+		"WithTTL": "ttl", "WithMinHold": "min-hold", "WithMaxHold": "max-hold", "WithMaxWait": "wait",
+		"WithOwner": "owner", "WithOutageTolerance": "outage-tolerance", "WithInterval": "every",
+		"WithStuckAfter": "stuck", "WithKeyPrefix": flagKeyPrefix, "WithNodeTimeout": flagNodeTimeout,
+		"WithRestartGuard": flagRestartGuard,
+	}
+	singleDash = regexp.MustCompile(`for flag -(\w[\w-]+)`)
+)
+
+// message returns the text of an error, with flags in place of the library's options.
+func message(err error) string {
+	text := singleDash.ReplaceAllString(err.Error(), "for flag --$1")
+	switch {
+	case errors.Is(err, redlock.ErrConfig):
+		return optionName.ReplaceAllStringFunc(text, func(option string) string {
+			parts := optionName.FindStringSubmatch(option)
+			if flag, ok := optionFlags[parts[1]]; ok {
+				return strings.TrimSpace("--" + flag + " " + parts[2])
+			}
+			return option
+		})
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return text + "; see --tls-ca, --tls-server-name and --tls-insecure"
+	}
+	return text
+}
+
+// quoteArgument quotes a stray argument, unless it may be an address with a password: the shell
+// splits an unquoted list of nodes into such arguments.
+func quoteArgument(arg string) string {
+	if strings.ContainsAny(arg, ":@=") {
+		return "(not shown, as it may have a password; put quotes around a list of nodes)"
+	}
+	return strconv.Quote(arg)
+}

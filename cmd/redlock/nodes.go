@@ -1,0 +1,222 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+const (
+	flagNodes         = "nodes"
+	flagNodeTimeout   = "node-timeout"
+	flagKeyPrefix     = "key-prefix"
+	flagRestartGuard  = "restart-guard"
+	flagTLSCA         = "tls-ca"
+	flagTLSCert       = "tls-cert"
+	flagTLSKey        = "tls-key"
+	flagTLSServerName = "tls-server-name"
+	flagTLSInsecure   = "tls-insecure"
+	flagPasswordFile  = "password-file"
+	flagUser          = "user"
+
+	envKeyPrefix = "REDLOCK_KEY_PREFIX"
+)
+
+// nodeFlags are what says which nodes there are and how to reach them, with
+// the same meaning for every subcommand.
+func nodeFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringSliceFlag{
+			Name:    flagNodes,
+			Usage:   "the nodes, comma separated: host:port, redis://[[user]:password@]host, rediss:// (TLS) or unix://",
+			Sources: cli.EnvVars("REDLOCK_NODES"),
+		},
+		&durationFlag{
+			Name: flagNodeTimeout, Usage: "how long to wait for the reply of one node",
+			Value: redlock.DefaultNodeTimeout, Sources: cli.EnvVars("REDLOCK_NODE_TIMEOUT"),
+		},
+		&cli.StringFlag{
+			Name: flagKeyPrefix, Usage: "the key of a lock is this prefix and its name; all clients must use the same [$" + envKeyPrefix + "]",
+		},
+		&durationFlag{
+			Name: flagRestartGuard, Usage: "the longest TTL or minimum hold of any client; after a restart, a node grants no locks for 1.25 times as long",
+			Sources: cli.EnvVars("REDLOCK_RESTART_GUARD"), HideDefault: true,
+		},
+		&cli.StringFlag{
+			Name: flagTLSCA, Usage: "`FILE` with the certificates to trust, instead of the system's; turns on TLS for host:port, too",
+			Sources: cli.EnvVars("REDLOCK_TLS_CA"), TakesFile: true,
+		},
+		&cli.StringFlag{
+			Name: flagTLSCert, Usage: "`FILE` with the client certificate",
+			Sources: cli.EnvVars("REDLOCK_TLS_CERT"), TakesFile: true,
+		},
+		&cli.StringFlag{
+			Name: flagTLSKey, Usage: "`FILE` with the private key of the client certificate",
+			Sources: cli.EnvVars("REDLOCK_TLS_KEY"), TakesFile: true,
+		},
+		&cli.StringFlag{
+			Name: flagTLSServerName, Usage: "the `NAME` in the nodes' certificates, if it is not their host; turns on TLS",
+			Sources: cli.EnvVars("REDLOCK_TLS_SERVER_NAME"),
+		},
+		&cli.BoolFlag{
+			Name: flagTLSInsecure, Usage: "use TLS without verifying certificates, so that anybody on the network can pose as a node",
+			Sources: cli.EnvVars("REDLOCK_TLS_INSECURE"),
+		},
+		&cli.StringFlag{
+			Name: flagPasswordFile, Usage: "`FILE` with the password of all nodes; read again for each connection",
+			Sources: cli.EnvVars("REDLOCK_PASSWORD_FILE"), TakesFile: true,
+		},
+		&cli.StringFlag{
+			Name: flagUser, Usage: "the ACL user whose password is in --password-file", Sources: cli.EnvVars("REDLOCK_USER"),
+		},
+	}
+}
+
+// nodes returns the lists of nodes as they were typed, without empty ones. The library splits them.
+func nodes(c *cli.Command) []string {
+	return slices.DeleteFunc(slices.Clone(c.StringSlice(flagNodes)), func(list string) bool {
+		return strings.TrimSpace(list) == ""
+	})
+}
+
+// connect returns a Locker on the nodes that the flags name, and that logs to log.
+func connect(c *cli.Command, log *slog.Logger, opts ...redlock.Option) (*redlock.Locker, error) {
+	addrs, opts, err := nodeOptions(c, log, opts)
+	if err != nil {
+		return nil, err
+	}
+	return redlock.New(addrs, opts...)
+}
+
+// withAdmin makes the action of a subcommand that manages the locks on the nodes that the
+// flags name.
+func withAdmin(action func(context.Context, *cli.Command, *admin.Admin) error) cli.ActionFunc {
+	return func(ctx context.Context, c *cli.Command) error {
+		addrs, opts, err := nodeOptions(c, logger(c), nil)
+		if err != nil {
+			return err
+		}
+		a, err := admin.New(addrs, opts...)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = a.Close() }() // nothing was begun
+		return action(ctx, c, a)
+	}
+}
+
+// nodeOptions returns the nodes that the flags name, and how to reach them.
+func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]string, []redlock.Option, error) {
+	addrs, err := pool.SplitAddresses(nodes(c)...)
+	if err != nil {
+		return nil, nil, usage("%w", err)
+	}
+	if len(addrs) == 0 {
+		return nil, nil, usage("no nodes: give --%s or set REDLOCK_NODES", flagNodes)
+	}
+	parsed := make([]pool.Address, len(addrs))
+	for i, addr := range addrs {
+		if parsed[i], err = pool.ParseAddress(addr); err != nil {
+			return nil, nil, usage("node %d: %w", i+1, err)
+		}
+	}
+	prefix, err := keyPrefix(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if path := c.String(flagPasswordFile); path != "" {
+		credentials, err := fileCredentials(strings.TrimSpace(c.String(flagUser)), path, log, parsed)
+		if err != nil {
+			return nil, nil, err
+		}
+		opts = append(opts, redlock.WithCredentials(credentials))
+	} else if c.String(flagUser) != "" {
+		return nil, nil, usage("--%s needs --%s", flagUser, flagPasswordFile)
+	}
+	opts = append(opts,
+		redlock.WithLogger(log),
+		redlock.WithNodeTimeout(c.Duration(flagNodeTimeout)),
+		redlock.WithKeyPrefix(prefix),
+		redlock.WithRestartGuard(c.Duration(flagRestartGuard)),
+	)
+	config, err := tlsConfig(c, log, parsed)
+	if config != nil {
+		opts = append(opts, redlock.WithTLSConfig(config))
+	}
+	return addrs, opts, err
+}
+
+// keyPrefix returns the flag as it is, or else the variable. Environment files leave stray
+// characters in variables. Either keeping or trimming them could select other keys than the other
+// clients use, and give a lock two holders, so they are refused.
+func keyPrefix(c *cli.Command) (string, error) {
+	if c.IsSet(flagKeyPrefix) {
+		return c.String(flagKeyPrefix), nil
+	}
+	prefix := os.Getenv(envKeyPrefix)
+	if prefix != trimStray(prefix) {
+		return "", usage("%s is %+q, with a space, quotes or an invisible character at one end; remove that, or use --%s if it is meant",
+			envKeyPrefix, prefix, flagKeyPrefix)
+	}
+	return prefix, nil
+}
+
+// trimStray removes white space, quotes and invisible characters from both ends of text.
+func trimStray(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool {
+		return unicode.In(r, unicode.White_Space, unicode.Quotation_Mark, unicode.Cc, unicode.Cf)
+	})
+}
+
+// fileCredentials combines a user with the password in a file.
+func fileCredentials(user, path string, log *slog.Logger, addrs []pool.Address) (pool.CredentialsFunc, error) {
+	if slices.ContainsFunc(addrs, func(a pool.Address) bool { return a.Password() != "" }) {
+		return nil, usage("--%s: an address has credentials, too; remove them, and name a user with --%s", flagPasswordFile, flagUser)
+	}
+	read := fileReader(flagPasswordFile, path)
+	password, err := reloading(log, func() (string, error) {
+		data, err := read()
+		if err != nil {
+			return "", err
+		}
+		return parsePassword(data)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func(context.Context) (string, string, error) { return user, password(), nil }, nil
+}
+
+// logger returns the log of the library and of this program. Without --verbose it shows errors only.
+func logger(c *cli.Command) *slog.Logger {
+	if c.Bool(flagVerbose) {
+		return loggerAt(c, slog.LevelInfo)
+	}
+	return loggerAt(c, slog.LevelError)
+}
+
+func loggerAt(c *cli.Command, level slog.Level) *slog.Logger {
+	stderr, o := c.Root().ErrWriter, &slog.HandlerOptions{Level: level}
+	if c.Bool(flagJSON) {
+		return slog.New(slog.NewJSONHandler(stderr, o))
+	}
+	return slog.New(slog.NewTextHandler(stderr, o))
+}
+
+// plural returns "1 node" or "3 nodes".
+func plural(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// tlsConfig returns nil unless a flag asks for more than rediss:// does.
+func tlsConfig(c *cli.Command, log *slog.Logger, addrs []pool.Address) (*tls.Config, error) {
+	ca, cert, key := c.String(flagTLSCA), c.String(flagTLSCert), c.String(flagTLSKey)
+	name, insecure := strings.TrimSpace(c.String(flagTLSServerName)), c.Bool(flagTLSInsecure)
+	switch {
+	case cmp.Or(ca, cert, key, name) == "" && !insecure:
+		return nil, nil //nolint:nilnil // no configuration is a valid one
+	case insecure && ca != "":
+		return nil, usage("--%s would ignore --%s: give only one", flagTLSInsecure, flagTLSCA)
+	case key != "" && cert == "":
+		return nil, usage("--%s needs --%s", flagTLSKey, flagTLSCert)
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
+	config.InsecureSkipVerify = insecure
+	if ca != "" {
+		roots, err := reloading(log, rootsLoader(ca))
+		if err != nil {
+			return nil, err
+		}
+		if name == "" && slices.ContainsFunc(addrs, isIP) {
+			// VerifyConnection is not told which IP address was dialed, so only crypto/tls can
+			// match it with the certificate.
+			config.RootCAs = roots()
+		} else {
+			config.InsecureSkipVerify = true // RootCAs cannot change, so VerifyConnection takes over.
+			config.VerifyConnection = func(s tls.ConnectionState) error {
+				return verifyServer(s.PeerCertificates, cmp.Or(name, s.ServerName), roots())
+			}
+		}
+	}
+	if cert != "" {
+		current, err := reloading(log, keyPairLoader(cert, key))
+		if err != nil {
+			return nil, err
+		}
+		config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if pair := current(); request.SupportsCertificate(pair) == nil {
+				return pair, nil
+			}
+			return new(tls.Certificate), nil // The server may accept a client without one.
+		}
+	}
+	return config, nil
+}
+
+func isIP(addr pool.Address) bool {
+	host, _, _ := net.SplitHostPort(addr.Endpoint)
+	_, err := netip.ParseAddr(host)
+	return err == nil
+}
+
+// verifyServer checks the chain and the name of a server, as crypto/tls does.
+func verifyServer(chain []*x509.Certificate, name string, roots *x509.CertPool) error {
+	if name == "" || len(chain) == 0 {
+		return errors.New("no server name or no certificate to verify")
+	}
+	opts := x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, cert := range chain[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	if _, err := chain[0].Verify(opts); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+func rootsLoader(path string) func() (*x509.CertPool, error) {
+	read := fileReader(flagTLSCA, path)
+	return func() (*x509.CertPool, error) {
+		data, err := read()
+		if err != nil {
+			return nil, err
+		}
+		roots := x509.NewCertPool()
+		if cert, err := x509.ParseCertificate(data); err == nil {
+			roots.AddCert(cert)
+		} else if !roots.AppendCertsFromPEM(cleanPEM(data)) {
+			return nil, fmt.Errorf("--%s: no certificate in %s: want PEM or DER", flagTLSCA, path)
+		}
+		return roots, nil
+	}
+}
+
+// keyPairLoader looks for the key in the certificate's file if keyPath is empty.
+func keyPairLoader(certPath, keyPath string) func() (*tls.Certificate, error) {
+	readCert := fileReader(flagTLSCert, certPath)
+	readKey := readCert
+	if keyPath != "" {
+		readKey = fileReader(flagTLSKey, keyPath)
+	}
+	return func() (*tls.Certificate, error) {
+		cert, errCert := readCert()
+		key, errKey := readKey()
+		if errCert != nil || errKey != nil {
+			return nil, cmp.Or(errCert, errKey)
+		}
+		key = cleanPEM(key)
+		pair, err := tls.X509KeyPair(cleanPEM(cert), key)
+		switch {
+		case err == nil:
+			return &pair, nil
+		case bytes.Contains(key, []byte("ENCRYPTED")):
+			err = errors.New("the private key is encrypted; remove its passphrase with openssl pkey")
+		case keyPath == "" && !bytes.Contains(key, []byte("PRIVATE KEY")):
+			err = fmt.Errorf("the certificate's file has no private key in PEM, and --%s is missing", flagTLSKey)
+		}
+		return nil, fmt.Errorf("--%s and --%s: %w", flagTLSCert, flagTLSKey, err)
+	}
+}
