@@ -19,11 +19,14 @@ var (
 		"WithRestartGuard": flagRestartGuard,
 	}
 	singleDash = regexp.MustCompile(`for flag -(\w[\w-]+)`)
+	// echoedAddress matches the errors in which the flag parser repeats what may be an address.
+	echoedAddress = regexp.MustCompile(`(?s)^(flag provided but not defined: [\w-]*|No help topic for).*[:@=].*`)
 )
 
 // message returns the text of an error, with flags in place of the library's options.
 func message(err error) string {
 	text := singleDash.ReplaceAllString(err.Error(), "for flag --$1")
+	text = echoedAddress.ReplaceAllString(text, "$1 … (not shown, as it may have a password; check the quotes)")
 	switch {
 	case errors.Is(err, redlock.ErrConfig):
 		return optionName.ReplaceAllStringFunc(text, func(option string) string {

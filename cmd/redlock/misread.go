@@ -3,10 +3,14 @@ package main
 import (
 	"errors"
 	"log/slog"
+	"net"
 	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/pool"
 )
 
 // flock(1) takes its command without "--". Here the words of such a command are read as more names
@@ -35,4 +39,21 @@ func warnOfMisreadNames(log *slog.Logger, names []string) {
 			return
 		}
 	}
+}
+
+// nodeAmongNames reports whether the shell seems to have split a list of nodes, as in
+// "run --nodes a:6379 b:6379 job". A name such as invoices:4711 is an address too, so it counts
+// only if it is a URL, or shares its host or port with the only node.
+func nodeAmongNames(lists, names []string) bool {
+	addrs, err := pool.SplitAddresses(lists...)
+	if err != nil || len(addrs) != 1 || len(names) < 2 {
+		return false
+	}
+	node, _ := pool.ParseAddress(addrs[0]) // SplitAddresses has accepted it.
+	nodeHost, nodePort, _ := net.SplitHostPort(node.Endpoint)
+	return slices.ContainsFunc(names, func(name string) bool {
+		a, err := pool.ParseAddress(strings.TrimSuffix(name, ","))
+		host, port, _ := net.SplitHostPort(a.Endpoint)
+		return err == nil && (strings.Contains(name, "://") || host == nodeHost || port == nodePort)
+	})
 }

@@ -85,7 +85,7 @@ func nodeFlags() []cli.Flag {
 // nodes returns the lists of nodes as they were typed, without empty ones. The library splits them.
 func nodes(c *cli.Command) []string {
 	return slices.DeleteFunc(slices.Clone(c.StringSlice(flagNodes)), func(list string) bool {
-		return strings.TrimSpace(list) == ""
+		return strings.TrimSpace(strings.ReplaceAll(list, ",", "")) == ""
 	})
 }
 
@@ -140,7 +140,8 @@ func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]str
 			return nil, nil, err
 		}
 		opts = append(opts, redlock.WithCredentials(credentials))
-	} else if c.String(flagUser) != "" {
+	} else if user := c.String(flagUser); user != "" && !slices.ContainsFunc(parsed, func(a pool.Address) bool { return a.User == user }) {
+		// A script may set REDLOCK_USER only to build its URLs, which is no mistake.
 		return nil, nil, usage("--%s needs --%s", flagUser, flagPasswordFile)
 	}
 	opts = append(opts,

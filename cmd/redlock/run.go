@@ -41,6 +41,7 @@ REDLOCK_TOKEN, and with --fence also REDLOCK_FENCING_TOKEN.
 If the lock is lost, CMD and its descendants (on Linux; elsewhere its process group)
 get SIGTERM, and after the grace period SIGKILL.
 If the lock cannot be renewed, they are stopped before it ends.
+If CMD ends by itself, its background processes continue without the lock.
 
 The exit status is that of CMD, or
 
@@ -138,6 +139,9 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		return r, usage("run: --conflict-exit-code %d: want 0 to 255", code)
 	}
 	warnOfMisreadNames(r.warnings, r.names)
+	if nodeAmongNames(nodes(c), r.names) {
+		r.warnings.Warn("using only one node, and locking a name that looks like another; put quotes around a list of nodes")
+	}
 	r.child = exec.Command(command[0], command[1:]...)
 	r.child.Stdin, r.child.Stdout, r.child.Stderr = c.Root().Reader, c.Root().Writer, c.Root().ErrWriter
 	// Now, for nobody should wait for a lock and then find a spelling mistake.

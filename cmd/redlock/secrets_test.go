@@ -14,6 +14,7 @@ import (
 func TestNoOutputShowsAPassword(t *testing.T) {
 	const password = "hunter2secret"
 	cluster := redlocktest.Start(t, 3)
+	node := cluster.Node(0).Addr()
 	var repeating []string
 	for i, addr := range cluster.Addrs() {
 		cluster.Node(i).SetError("ERR unknown command 'AUTH', with args beginning with: '"+password+"' ", "AUTH")
@@ -21,13 +22,13 @@ func TestNoOutputShowsAPassword(t *testing.T) {
 	}
 	for name, nodes := range map[string]string{
 		"a server that repeats it":    strings.Join(repeating, ","),
-		"a server, and a comma in it": "redis://:" + password + "," + password + "@" + cluster.Node(0).Addr(),
-		"a slash in the password":     "redis://:x/" + password + "@host",
-		"a port that is no number":    "redis://:" + password + "@host:x",
-		"an unknown scheme":           "http://:" + password + "@host",
-		"a forgotten scheme":          "bob:" + password + "@host:1",
-		"a scheme of another kind":    "redis:" + password + "@host:1",
-		"an escape that is not one":   "redis://:%zz" + password + "@host",
+		"a server, and a comma in it": "redis://:" + password + "," + password + "@" + node,
+		"a slash in the password":     "redis://:x/" + password + "@" + node,
+		"a port that is no number":    "redis://:" + password + "@" + node + "x",
+		"an unknown scheme":           "http://:" + password + "@" + node,
+		"a forgotten scheme":          "bob:" + password + "@" + node,
+		"a scheme of another kind":    "redis:" + password + "@" + node,
+		"an escape that is not one":   "redis://:%zz" + password + "@" + node,
 	} {
 		for _, args := range [][]string{
 			{"inspect", "job"},
@@ -49,6 +50,17 @@ func TestNoOutputShowsAPassword(t *testing.T) {
 				assert.NotContains(t, out+errs, password, "%s: %v", name, args)
 				assert.NotEmpty(t, out+errs)
 			}
+		}
+	}
+}
+
+func TestAMisquotedAddressIsNotRepeated(t *testing.T) {
+	url := "redis://:hunter2@" + redlocktest.Start(t, 1).Node(0).Addr()
+	for _, args := range [][]string{{"--nodes " + url, "list"}, {"run", "--nodes " + url}, {url, "--help"}} {
+		for _, flag := range []string{"-v", "--json"} {
+			_, out, errs := program(t.Context(), nil, append([]string{flag}, args...)...)
+			assert.NotContains(t, out+errs, "hunter2")
+			assert.Contains(t, errs, "not shown")
 		}
 	}
 }

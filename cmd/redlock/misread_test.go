@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestAListOfNodesThatTheShellHasSplitIsNoticed(t *testing.T) {
+	for line, want := range map[string]bool{
+		"a:6379 b:6379 job":            true,
+		"a:7001, a:7002, job":          true,
+		"a:7001 redis://:pw@b job":     true,
+		"a:6379 invoices:4711 job":     false,
+		"a:6379 b:6379":                false,
+		"a:6379,b:6379 cache:6379 job": false,
+	} {
+		words := strings.Fields(line)
+		assert.Equal(t, want, nodeAmongNames(words[:1], words[1:]), line)
+	}
+}
+
+func TestEmptyListsAndTheUserOfAURLAreNoUsageErrors(t *testing.T) {
+	url := "redis://ann:pw@" + redlocktest.Start(t, 1).Node(0).Addr()
+	status, _, errs := program(t.Context(), []string{"REDLOCK_USER=ann"}, "--nodes", ",", "--nodes", url, "list")
+	assert.NotEqual(t, exitUsage, status, errs)
+}
