@@ -107,7 +107,7 @@ HISTORIES ?= 100000
 
 .PHONY: soak
 soak: check-go ## judge HISTORIES (100000) random histories in virtual time, and as many again of fencing alone
-	go test ./internal/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
+	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
 
 LENGTH ?= 1h
 
@@ -119,7 +119,7 @@ MUTANTFLAGS ?=
 
 .PHONY: mutants
 mutants: check-go ## check that the tests catch each deliberate bug, and print which test does
-	go run ./internal/sim/mutants $(MUTANTFLAGS)
+	go run ./internal/testkit/mutants $(MUTANTFLAGS)
 
 # Fuzzers are found, not listed: one that is forgotten finds nothing. One that is red does not keep the others from
 # being run; what it found is in the testdata/fuzz beside it, to be committed with the repair.

@@ -18,7 +18,7 @@ import (
 )
 
 // The machine may be busy, so this only finds out whether the throughput comes back
-// at all. internal/sim has the figures, in virtual time.
+// at all. internal/testkit/sim has the figures, in virtual time.
 func TestTheThroughputComesBackAfterAllNodesHaveHung(t *testing.T) {
 	c := nodes.Start(t, 3)
 	c.Require(nodes.Pausing)

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redquorum/go-redlock/internal/door"
-	"github.com/redquorum/go-redlock/internal/harness"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
 

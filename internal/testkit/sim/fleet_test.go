@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/sim"
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
 

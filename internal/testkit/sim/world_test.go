@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/harness"
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/sim"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
 

@@ -9,7 +9,7 @@ import (
 // TestFencing plays histories of the library, and judges the fencing tokens.
 // One that failed is played again by
 //
-//	go test ./internal/sim -run '^TestFencing$' -seed N -histories 1 -count 20
+//	go test ./internal/testkit/sim -run '^TestFencing$' -seed N -histories 1 -count 20
 //
 // The seed decides what clients, nodes and the network do. The pauses that the
 // library draws for itself it does not decide, nor who is first of two

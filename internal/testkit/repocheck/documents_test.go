@@ -1,4 +1,4 @@
-package house_test
+package repocheck_test
 
 import (
 	"go/ast"

@@ -41,7 +41,7 @@ func (c catcher) firstRed(ctx context.Context, dir string) (red, text string) {
 func writeTable(path string, rows []row) error {
 	var b strings.Builder
 	b.WriteString("# Deliberate bugs\n\nThe last run of `make mutants`: each bug was put into a copy of the library, and this test failed.\n" +
-		"The patches are in `internal/sim/mutants`.\n\n| mutant | bug | caught by |\n|---|---|---|\n")
+		"The patches are in `internal/testkit/mutants`.\n\n| mutant | bug | caught by |\n|---|---|---|\n")
 	for _, r := range rows {
 		red, _, _ := strings.Cut(r.red, "\n")
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.name, strings.ReplaceAll(r.title(), "|", `\|`), red)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/door"
-	"github.com/redquorum/go-redlock/internal/harness"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
 

@@ -3,8 +3,8 @@
 // applies them one after another to a copy of the work tree, runs the tests
 // there, and demands that something turns red.
 //
-//	go run ./internal/sim/mutants
-//	go run ./internal/sim/mutants -run 'renew|refill' -packages ./internal/sim
+//	go run ./internal/testkit/mutants
+//	go run ./internal/testkit/mutants -run 'renew|refill' -packages ./internal/testkit/sim
 //
 // A mutant that survives is a check that is missing. A run of all mutants keeps
 // its table in caught.md, and the next run begins with the test that the
@@ -28,7 +28,7 @@ import (
 
 // The packages whose tests are run, after those of the package that has the
 // bug.
-const fast = "./clock ./internal/token ./internal/scripts ./internal/sim ./pool ./redlock ./redlock/admin"
+const fast = "./clock ./internal/token ./internal/scripts ./internal/testkit/sim ./pool ./redlock ./redlock/admin"
 
 // tries is how often the tests must be red without any mutant to stop the hunt.
 const tries = 3

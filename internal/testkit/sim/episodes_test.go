@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/sim"
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
