@@ -1,0 +1,32 @@
+// Package info reads a server's reply to INFO.
+package info
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Fields holds the values of a reply by their names.
+type Fields map[string]string
+
+// Parse returns the fields of all sections of text. It ignores headings and any other line that
+// is not of the form name:value. If a name is repeated, its last value counts.
+func Parse(text string) Fields {
+	fields := Fields{}
+	for line := range strings.Lines(text) {
+		name, value, ok := strings.Cut(strings.TrimSpace(line), ":")
+		if ok && name != "" && name[0] != '#' {
+			fields[name] = value
+		}
+	}
+	return fields
+}
+
+// Int returns the named field, or 0 and false if it is missing or is not an integer.
+func (f Fields) Int(name string) (int64, bool) {
+	n, err := strconv.ParseInt(f[name], 10, 64)
+	if err != nil {
+		return 0, false
+	}
+	return n, true
+}
