@@ -50,18 +50,18 @@ func (q *queue) take() []Call {
 type backlog [3]queue
 
 const (
-	again = iota // must be sent again; calls that were started later stay behind them
-	begun        // renewals and releases, which go before new locks
-	fresh        // acquisitions
+	resends = iota // must be sent again; calls that were started later stay behind them
+	upkeep         // renewals and releases, which go before new locks
+	acquisitions
 )
 
-func (b *backlog) len() int { return b[again].len() + b[begun].len() + b[fresh].len() }
+func (b *backlog) len() int { return b[resends].len() + b[upkeep].len() + b[acquisitions].len() }
 
 func (b *backlog) push(c Call) {
 	if c.acquires() {
-		b[fresh].push(c)
+		b[acquisitions].push(c)
 	} else {
-		b[begun].push(c)
+		b[upkeep].push(c)
 	}
 }
 
@@ -75,7 +75,7 @@ func (b *backlog) pop() (c Call, ok bool) {
 }
 
 func (b *backlog) take() []Call {
-	return append(append(b[again].take(), b[begun].take()...), b[fresh].take()...)
+	return append(append(b[resends].take(), b[upkeep].take()...), b[acquisitions].take()...)
 }
 
 func (b *backlog) takeDue(now time.Duration) (due []Call) {
@@ -96,7 +96,7 @@ func (b *backlog) takeDue(now time.Duration) (due []Call) {
 // node had its own choice, most operations would get one vote. Calls with a deadline before late are not chosen, and
 // there is no choice if even the newest has one.
 func (b *backlog) favour(late time.Duration) {
-	calls := b[fresh].all()
+	calls := b[acquisitions].all()
 	if len(calls) == 0 || b.len() > len(calls) || !calls[0].To.Wanted() || calls[len(calls)-1].deadline < late {
 		return // no acquisition is sent next
 	}

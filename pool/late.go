@@ -75,15 +75,15 @@ func (p *Pool) checkDue() {
 	defer p.wg.Done()
 	p.mu.Lock()
 	now := p.config.Clock.Elapsed()
-	excuse := now-p.due > p.config.Timeout/2 && !p.excused
-	p.due, p.excused = 0, false
+	excuse := now-p.due > p.config.Timeout/2 && !p.graceUsed
+	p.due, p.graceUsed = 0, false
 	next := p.nextDueLocked()
 	var results deliveries
 	switch {
 	case next == 0 || p.watchLocked(next): // no call is overdue
 	case excuse:
 		// This process is late: it was stopped, for instance. The replies may have come, and wait to be read.
-		p.excused = true
+		p.graceUsed = true
 		p.armLocked(now, now+p.config.Timeout/2)
 	case p.link == nil: // the goroutine that connects goes on trying
 		results = p.suspectLocked(p.connectTimeout())
@@ -136,7 +136,7 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		if p.state == Up {
 			p.setHealthLocked(ErrTimeout)
 			p.window.shrink(now, p.flight.len())
-			due = append(due, p.waiting[fresh].take()...)
+			due = append(due, p.waiting[acquisitions].take()...)
 		}
 	}
 	results.add(Result{Err: cause}, due...)

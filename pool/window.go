@@ -43,7 +43,7 @@ const (
 // room returns the limit for the next call. Renewals and releases have more room than
 // acquisitions, enough for a release after each late acquisition.
 func (w *window) room(waiting *backlog) int {
-	if waiting.len() > waiting[fresh].len() {
+	if waiting.len() > waiting[acquisitions].len() {
 		return 4 * w.size
 	}
 	return w.size

@@ -25,7 +25,7 @@ func (p *Pool) becomeWriterLocked() *link {
 func (p *Pool) sendableLocked(l *link) bool {
 	ready := p.waiting.len()
 	if l.leaving {
-		ready -= p.waiting[fresh].len()
+		ready -= p.waiting[acquisitions].len()
 	}
 	return p.link == l && l.pauses == 0 && ready > 0 && p.flight.len() < p.window.room(&p.waiting)
 }

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/token"
 )
@@ -22,9 +23,9 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, error)
 	k := l.newLock(t, drawn)
 	k.ask(ctx, "acquire", k.lease.Acquire)
 	err = k.conclude(ctx, k.whyNotAcquired)
-	if len(l.observers) > 0 {
+	if len(l.config.Observers) > 0 {
 		k.mu.Lock()
-		e := Attempted{Names: k.names, Took: l.clock.Elapsed() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: err}
+		e := Attempted{Names: k.names, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: err}
 		k.mu.Unlock()
 		l.notify(k.caller, e) //nolint:contextcheck // ctx also ends with WithMaxWait
 	}
@@ -33,10 +34,10 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, error)
 
 // drawToken returns the token of an attempt: a new one, or what an adapter wants.
 func (l *Locker) drawToken(t *target) (string, error) {
-	if t.foreign.DrawToken == nil {
-		return token.New(t.owner), nil
+	if t.config.Compat.DrawToken == nil {
+		return token.New(t.config.Owner), nil
 	}
-	chosen, err := t.foreign.DrawToken()
+	chosen, err := t.config.Compat.DrawToken()
 	if err != nil {
 		return "", err
 	}
@@ -45,7 +46,7 @@ func (l *Locker) drawToken(t *target) (string, error) {
 
 func checkToken(chosen string) error {
 	if chosen == "" || len(chosen) > token.Longest {
-		return refuse("token of %d bytes: want 1 to %d", len(chosen), token.Longest)
+		return config.Errorf("token of %d bytes: want 1 to %d", len(chosen), token.Longest)
 	}
 	return nil
 }
@@ -68,7 +69,7 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 		k.sendLocked(now, first(now))
 	})
 	var tooLate <-chan time.Time
-	if useful := k.lease.TTL - k.lease.Drift - k.minValidity; useful < k.locker.node.Timeout {
+	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {
 		tooLate = time.After(useful)
 	}
 	k.locker.await(ctx, k.attempt.done, tooLate)
@@ -82,7 +83,7 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 	phase := k.lease.Phase
 	// A caller whose ctx has ended gets no lock, even if it was won in the same
 	// moment: the caller may ignore the result, and releasing is safe.
-	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.minValidity, 1) {
+	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.config.MinValidity, 1) {
 		k.held = true
 		k.drawIntervalLocked()
 		k.sendLocked(now, k.lease.Accept(now))
@@ -99,7 +100,7 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 		detail, outcome = whyNot(ctx, phase)
 	}
 	e := r.failure()
-	switch e.Ended = door.Ended(ctx); {
+	switch e.Ended = lockctx.Ended(ctx); {
 	case e.Ended != nil:
 	case k.locker.isClosed(): // the votes so far prove nothing
 		e.Outcome = ErrClosed
@@ -153,7 +154,7 @@ func (e *QuorumError) describeHolders(refusals []scripts.Acquired, pending int) 
 	slices.SortFunc(refusals, func(a, b scripts.Acquired) int { return cmp.Compare(a.Wait, b.Wait) })
 	end := max(1, e.Quorum-e.Granted-pending)
 	last := refusals[min(end, len(refusals))-1]
-	e.TTL, e.foreign = last.Wait, last.Foreign
+	e.TTL, e.foreignHolder = last.Wait, last.Foreign
 	if e.busy == nil {
 		e.busy = []string{e.Names[last.Held[0]]}
 	}
@@ -187,7 +188,7 @@ func (l *Locker) Resume(ctx context.Context, names []string, token string, opts 
 	if err != nil {
 		return nil, err
 	}
-	defer l.calls.Done()
+	defer l.ops.Done()
 	if err := checkToken(token); err != nil {
 		return nil, err
 	}
@@ -201,7 +202,7 @@ func (l *Locker) Resume(ctx context.Context, names []string, token string, opts 
 func (k *Lock) whyNotResumed(ctx context.Context, phase lease.Phase) (detail string, outcome error) {
 	t := k.attempt.tally()
 	if phase == lease.Ended && !t.Denied() && !t.Unavailable() {
-		t = k.attempt.awaitRest(ctx, k.locker.node.Timeout)
+		t = k.attempt.awaitRest(ctx, k.locker.config.Node.Timeout)
 	}
 	switch {
 	case t.Denied():

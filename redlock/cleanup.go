@@ -63,7 +63,7 @@ func (q *cleanupQueue) retried(o *leftover, now time.Duration, r lease.Result) {
 		q.base = took
 	}
 	useful := o.lock.lease.Clean(o.node) || r != lease.Failed && o.pause == minCleanupPause
-	queued := took > q.base+o.lock.locker.node.Timeout/4
+	queued := took > q.base+o.lock.locker.config.Node.Timeout/4
 	q.inFlight--
 	if useful && !queued && len(q.ready) > 0 {
 		q.extra = min(q.extra+1, maxRetries-1)
@@ -131,7 +131,7 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	if reached {
 		c.reachedLocked(k, node, now)
 	}
-	deferred := r == lease.Unsent && q.backlogged(k.locker.pools[node].Stat(), now)
+	deferred := r == lease.Unsent && q.backlogged(k.routes[node].Stat(), now)
 	if deferred {
 		q.pause = 0 // a backoff could outlast the patience of close
 	}
@@ -139,7 +139,7 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	case k.lease.Clean(node):
 		c.removeLocked(o, now, true)
 		return
-	case c.closed, k.foreign.DrawToken != nil: // a later lock may have the same token by now
+	case c.closed, k.config.Compat.DrawToken != nil: // a later lock may have the same token by now
 		return
 	case o == nil:
 		o = &leftover{place: place{k, node}, since: now, pause: minCleanupPause}
@@ -178,8 +178,8 @@ func (c *cleanup) reachedLocked(k *Lock, node int, now time.Duration) {
 	if !k.lease.Clean(node) {
 		return
 	}
-	q.workingUntil = now + 2*k.locker.node.Timeout
-	if c.progress != nil && !c.hurried && (len(q.ready) > 0 || k.locker.pools[node].Stat().InFlight > 0) {
+	q.workingUntil = now + 2*k.locker.config.Node.Timeout
+	if c.progress != nil && !c.hurried && (len(q.ready) > 0 || k.routes[node].Stat().InFlight > 0) {
 		select {
 		case c.progress <- struct{}{}:
 		default:
@@ -247,7 +247,7 @@ func (k *Lock) endDoubtsLocked(now time.Duration, nodes lease.Set) {
 		if k.lease.Nodes[node].Keys != lease.Late || doubt.underWay > 0 {
 			continue
 		}
-		server := k.locker.pools[node].Stat().Identity.Server
+		server := k.routes[node].Stat().Identity.Server
 		replaced := server != 0 && doubt.server != 0 && server != doubt.server
 		if replaced || now >= doubt.until {
 			k.lease.Settled(min(now, doubt.until), node)
@@ -270,8 +270,8 @@ func (c *cleanup) removeLocked(o *leftover, now time.Duration, deleted bool) {
 
 // observeLocked reports the end of a leftover. The mutex of its lock is held.
 func (o *leftover) observeLocked(now time.Duration, deleted bool) {
-	if l := o.lock.locker; len(l.observers) > 0 {
-		o.lock.out.events = append(o.lock.out.events, CleanedUp{Node: l.pools[o.node].Name(), Took: now - o.since, Deleted: deleted})
+	if l := o.lock.locker; len(l.config.Observers) > 0 {
+		o.lock.out.events = append(o.lock.out.events, CleanedUp{Node: l.nodes[o.node].Name(), Took: now - o.since, Deleted: deleted})
 	}
 }
 

@@ -37,13 +37,13 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 	switch c.Op {
 	case lease.Acquire:
 		acquire := scripts.Acquire
-		if k.foreign.DrawToken != nil { // somebody else may have the same token, and must not be granted what they hold
+		if k.config.Compat.DrawToken != nil { // somebody else may have the same token, and must not be granted what they hold
 			acquire = scripts.AcquireNew
 		}
 		r.script, r.read = acquire(k.keys, k.Token(), c.TTL, k.counters(0)), readAcquired
 	case lease.Resume:
 		r.script, r.read = scripts.Renew(k.keys, k.Token(), c.TTL, scripts.Fencing{}), readRenewed
-		if k.fencing {
+		if k.config.Fencing {
 			r.script, r.read = scripts.AcquireAgain(k.keys, k.Token(), c.TTL, k.counters(0)), readResumed
 		}
 	case lease.Renew:
@@ -146,7 +146,7 @@ const counterTTL = 24 * time.Hour
 
 // counters returns what a node is asked to do about the fencing counters: they become no less than least.
 func (k *Lock) counters(least uint64) scripts.Fencing {
-	if !k.fencing {
+	if !k.config.Fencing {
 		return scripts.Fencing{}
 	}
 	return scripts.Fencing{Least: int64(max(least, 1)), TTL: max(counterTTL, 2*k.lease.TTL)}

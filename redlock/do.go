@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/lockctx"
 )
 
 // Do acquires the lock on name as [Locker.Acquire] does, calls fn while holding it, and releases it when fn returns,
@@ -26,28 +26,38 @@ import (
 // [Locker.Shutdown] ends fn's context, too, and waits until fn returns. [Locker.Close] ends the lock as well: then Do
 // returns fn's error joined with ErrClosed. fn must call neither.
 func (l *Locker) Do(ctx context.Context, name string, fn func(ctx context.Context, lock *Lock) error, opts ...LockOption) error {
-	return l.run(ctx, fn, func(ctx context.Context) (*Lock, error) {
-		return l.Acquire(ctx, name, append([]LockOption{WithAutoRenew(true)}, opts...)...)
-	})
+	return l.DoAll(ctx, []string{name}, fn, opts...)
 }
 
-// run is Do for any way to acquire a lock.
-func (l *Locker) run(ctx context.Context, fn func(context.Context, *Lock) error, acquire func(context.Context) (*Lock, error)) error {
-	if !l.jobs.enter() {
+// DoAll is [Locker.Do] for several names, which it acquires as [Locker.AcquireAll] does.
+func (l *Locker) DoAll(ctx context.Context, names []string, fn func(ctx context.Context, lock *Lock) error, opts ...LockOption) error {
+	return l.DoWith(ctx, func(ctx context.Context, opts ...LockOption) (*Lock, error) {
+		return l.AcquireAll(ctx, names, opts...)
+	}, fn, opts...)
+}
+
+// DoWith is [Locker.Do] for any other way to get a lock of this Locker, such as [Locker.Resume]. It
+// is rarely needed. acquire must use the context and the options that it is given: they end the wait
+// at Shutdown, and turn renewal on.
+func (l *Locker) DoWith(
+	ctx context.Context, acquire func(ctx context.Context, opts ...LockOption) (*Lock, error),
+	fn func(ctx context.Context, lock *Lock) error, opts ...LockOption,
+) error {
+	if !l.jobs.Enter() {
 		return ErrClosed
 	}
 	defer l.jobs.Done()
 	l.cleanup.expect(1) // Close waits until the lock is released
 	defer l.cleanup.end()
-	ctx, cancel := door.WithCancelCause(ctx)
+	ctx, cancel := lockctx.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(l.jobs.closing, func() { cancel(ErrClosed) })() //nolint:contextcheck // there are two
+	defer context.AfterFunc(l.jobs.Closing, func() { cancel(ErrClosed) })() //nolint:contextcheck // there are two
 
-	k, err := acquire(ctx)
+	k, err := acquire(ctx, append([]LockOption{WithAutoRenew(true)}, opts...)...)
 	switch {
 	case err == nil:
 		return k.guard(ctx, fn)
-	case errors.Is(err, ErrClosed) && (l.isClosed() || l.jobs.closing.Err() != nil):
+	case errors.Is(err, ErrClosed) && (l.isClosed() || l.jobs.Closing.Err() != nil):
 		return ErrClosed // and not what the last attempt met
 	}
 	return err
@@ -61,7 +71,7 @@ func (l *Locker) run(ctx context.Context, fn func(context.Context, *Lock) error,
 // HTTP handlers finish their work, call [net/http.Server.Shutdown] before.
 func (l *Locker) Shutdown(ctx context.Context) error {
 	defer context.AfterFunc(ctx, l.cleanup.hurry)()
-	l.jobs.close()
+	l.jobs.Close()
 	returned := make(chan struct{})
 	go func() { // it ends with the work
 		l.jobs.Wait()
@@ -71,7 +81,7 @@ func (l *Locker) Shutdown(ctx context.Context) error {
 	select {
 	case <-returned:
 	case <-ctx.Done():
-		late = fmt.Errorf("redlock: shutdown: %w", door.Ended(ctx))
+		late = fmt.Errorf("redlock: shutdown: %w", lockctx.Ended(ctx))
 	}
 	_ = l.Close() // it returns no error
 	return late
@@ -84,7 +94,7 @@ func (k *Lock) guard(ctx context.Context, fn func(ctx context.Context, lock *Loc
 	defer func() {
 		// Release even if ctx has ended: the node timeout bounds that. An unconfirmed release is no
 		// error: the keys end with their TTL. With a minimum hold, that may be too early.
-		early := k.locker.clock.Elapsed()+k.Validity() < k.attempt.began+k.minHold
+		early := k.locker.now()+k.Validity() < k.attempt.began+k.config.MinHold
 		failed := k.Release(context.WithoutCancel(ctx))
 		if errors.Is(failed, ErrLost) || errors.Is(failed, ErrClosed) || early && errors.Is(failed, ErrNoQuorum) {
 			if err != nil {

@@ -16,6 +16,19 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
+func TestDoAllRenewsAndReleasesEveryName(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		require.NoError(t, newLocker(t, c).DoAll(t.Context(), []string{"b", "a"}, func(_ context.Context, k *redlock.Lock) error {
+			time.Sleep(2 * redlock.DefaultTTL)
+			require.Equal(t, []string{"a", "b"}, k.Names())
+			requireHolders(t, c, k, 3)
+			return nil
+		}))
+		requireFree(t, c, "a", "b")
+	})
+}
+
 func TestDoHoldsTheLockWhileTheFunctionRuns(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)

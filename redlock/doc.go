@@ -19,7 +19,8 @@
 // # Calls
 //
 //   - [New] makes a [Locker] on some nodes. Make one for each process, and share it.
-//   - [Locker.Do] runs a function under a lock.
+//   - [Locker.Do] runs a function under a lock, and [Locker.DoAll] under several. [Locker.DoWith] takes
+//     any way to acquire one.
 //   - [Locker.Acquire] waits for a lock and returns it. [Locker.TryAcquire] makes one attempt.
 //   - [Locker.AcquireAll] and [Locker.TryAcquireAll] lock several names, all or none.
 //   - [Locker.Resume] takes over a lock from another process.

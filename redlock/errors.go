@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-multierror"
-
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -27,7 +27,7 @@ var (
 	// ErrClosed means that the [Locker] is closed. It is also why locks ended that were held then.
 	ErrClosed = errors.New("redlock: locker closed")
 	// ErrConfig means that an option, a name or the node list makes no sense. Nothing was sent.
-	ErrConfig = errors.New("redlock: configuration refused")
+	ErrConfig = config.ErrConfig
 )
 
 // NodeError is what one node contributed to an operation.
@@ -72,9 +72,9 @@ type QuorumError struct {
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
 
-	busy    []string // names to queue for: each keeps a quorum from being free, unless only all of Held do
-	fatal   bool     // so many nodes fail for good that trying again is pointless
-	foreign bool     // the holder whose TTL that is uses another library, which notifies nobody of a release
+	busy          []string // names to queue for: each keeps a quorum from being free, unless only all of Held do
+	fatal         bool     // so many nodes fail for good that trying again is pointless
+	foreignHolder bool     // the holder whose TTL that is uses another library, which notifies nobody of a release
 }
 
 // Error returns one line.
@@ -109,10 +109,10 @@ func (e *QuorumError) Error() string {
 			failed = append(failed, n)
 		}
 	}
-	if err := inline(failed); err != nil {
+	if err := errtext.Join(failed); err != nil {
 		fmt.Fprintf(&b, ": %v", err)
 	}
-	return oneLine(b.String())
+	return errtext.OneLine(b.String())
 }
 
 // Unwrap returns the outcome, the context's error and cause, and the node errors.
@@ -141,22 +141,6 @@ var (
 	errDuplicate = errors.New("address leads to the server of another node")
 	errPending   = errors.New("no reply yet when the outcome was certain")
 )
-
-// inline returns errors as one whose text fits on one line, or nil if there are none.
-func inline(errs []error) error {
-	all := multierror.Error{Errors: errs, ErrorFormat: func(errs []error) string {
-		texts := make([]string, len(errs))
-		for i, err := range errs {
-			texts[i] = strings.TrimPrefix(err.Error(), "redlock: ")
-		}
-		return strings.Join(texts, "; ")
-	}}
-	return all.ErrorOrNil()
-}
-
-func oneLine(s string) string {
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' }), " ")
-}
 
 func quoted(names []string) string {
 	texts := make([]string, len(names))
@@ -230,14 +214,4 @@ func (e *lossError) Unwrap() []error {
 		return []error{ErrLost}
 	}
 	return []error{ErrLost, e.cause}
-}
-
-// configError is a refused option, name or node list.
-type configError struct{ what string }
-
-func (e *configError) Error() string        { return "redlock: " + e.what }
-func (e *configError) Is(target error) bool { return target == ErrConfig }
-
-func refuse(format string, args ...any) error {
-	return &configError{oneLine(fmt.Sprintf(format, args...))}
 }

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -43,5 +43,5 @@ var (
 )
 
 func withRefill(on bool) redlock.LockOption {
-	return door.Like(door.Foreign{NoRefill: !on}).(redlock.LockOption)
+	return compat.WithRules(compat.Rules{NoRefill: !on})
 }

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/token"
 )
@@ -23,6 +24,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	*target
 	locker *Locker
 	token  secret.Text
+	routes [lease.MaxNodes]node.Route // one for each node
 
 	// deleting is set before the release is queued: from then on no command that sets or renews keys is sent. Pools ask
 	// for it while their own mutex is held, so it is not guarded by that of the lock.
@@ -71,12 +73,16 @@ type outbox struct {
 }
 
 func (l *Locker) newLock(t *target, token string) *Lock {
-	return &Lock{
+	k := &Lock{
 		target: t,
 		locker: l,
 		token:  secret.New(token),
-		lease:  lease.Lease{Size: len(l.pools), TTL: t.ttl, Drift: clock.Drift(t.ttl, t.driftFactor), NoRefill: t.foreign.NoRefill},
+		lease:  lease.Lease{Size: len(l.nodes), TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor), NoRefill: t.config.Compat.NoRefill},
 	}
+	for i, n := range l.nodes {
+		k.routes[i] = n.Route(t.keys[0])
+	}
+	return k
 }
 
 // Format prints the names, whatever the verb: fmt must not read what k.mu guards.
@@ -139,7 +145,7 @@ func (k *Lock) Done() <-chan struct{} {
 // ErrTaken at once. That also holds below [context.WithValue] and the contexts of nested locks. A
 // context with its own cancellation or deadline might be detached from the lock, and so it waits.
 func (k *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := door.WithLock(parent, k)
+	ctx, cancel := lockctx.WithLock(parent, k)
 	k.step(func(time.Duration) {
 		if k.ended != nil {
 			cancel(k.ended)
@@ -158,22 +164,6 @@ func (k *Lock) Context(parent context.Context) (context.Context, context.CancelF
 	}
 }
 
-func init() {
-	door.PendingVotes = func(lock door.Lock) []int { return lock.(*Lock).pendingVotes() }
-}
-
-// pendingVotes returns the nodes whose vote on the acquisition is still to come.
-func (k *Lock) pendingVotes() (nodes []int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for node := range k.lease.Size {
-		if k.attempt.votes[node].vote == VotePending {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
-}
-
 // step does something to the lock as it is now: one whose deadline has passed is ended first.
 func (k *Lock) step(do func(now time.Duration)) {
 	k.mu.Lock()
@@ -185,14 +175,14 @@ func (k *Lock) step(do func(now time.Duration)) {
 
 // readLocked reads the clock. Even one that goes backwards must not revive a lock.
 func (k *Lock) readLocked() time.Duration {
-	k.now = max(k.now, k.locker.clock.Elapsed())
+	k.now = max(k.now, k.locker.now())
 	return k.now
 }
 
 // deadlineLocked returns up to when the lock may be relied on.
 func (k *Lock) deadlineLocked() time.Duration {
 	deadline := k.lease.Deadline()
-	if most := k.maxHold; most > 0 {
+	if most := k.config.MaxHold; most > 0 {
 		deadline = min(deadline, k.attempt.began+most)
 	}
 	return deadline
@@ -212,7 +202,7 @@ func (k *Lock) expireLocked(now time.Duration) {
 	}
 	lost := &lossError{names: k.names, kind: LossExpired, reason: "expired", cause: k.failure}
 	if deadline < k.lease.Deadline() { // the nodes keep the keys for longer
-		lost.kind, lost.reason = LossMaxHold, "held for the maximum of "+k.maxHold.String()
+		lost.kind, lost.reason = LossMaxHold, "held for the maximum of "+k.config.MaxHold.String()
 	}
 	k.endLocked(deadline, lost)
 }
@@ -249,7 +239,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 
 	for _, nodes := range []lease.Set{out.queued &^ out.last, out.queued & out.last} {
 		for node := range nodes.All {
-			k.locker.pools[node].Flush()
+			k.routes[node].Flush()
 		}
 	}
 	for _, e := range out.events {
@@ -258,8 +248,8 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	if out.notifying > 0 {
 		k.notifying.Add(-out.notifying)
 	}
-	if out.lost != nil && k.locker.reports.enter() {
-		k.locker.logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
+	if out.lost != nil && k.locker.reports.Enter() {
+		k.locker.config.Logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
 		k.locker.reports.Done()
 	}
 	for _, r := range settled {
@@ -269,7 +259,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	}
 	k.locker.cleanup.next(out.toClean)
 	for node := range out.duplicate.All {
-		k.locker.pools[node].Reconnect()
+		k.routes[node].Reconnect()
 	}
 }
 
@@ -288,7 +278,7 @@ const lookEvery = time.Second
 // armLocked sets the timer to the next moment that matters: the deadline, or the
 // next renewal. A lock that nobody watches and nobody renews needs none.
 func (k *Lock) armLocked(now time.Duration) {
-	needed := len(k.followers) > 0 || k.observed || k.autoRenew || k.timer != nil // once there is one, it sees the end
+	needed := len(k.followers) > 0 || k.observed || k.config.AutoRenew || k.timer != nil // once there is one, it sees the end
 	if !k.held || !needed {
 		return
 	}

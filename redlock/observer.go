@@ -119,31 +119,31 @@ func (v Vote) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
 // notify calls the observers.
 func (l *Locker) notify(ctx context.Context, e Event) {
-	if !l.reports.enter() {
+	if !l.reports.Enter() {
 		return
 	}
 	defer l.reports.Done()
-	for _, o := range l.observers {
+	for _, o := range l.config.Observers {
 		l.observe(ctx, o, e)
 	}
 }
 
-func (l *Locker) observe(ctx context.Context, o Observer, e Event) {
+func (l *Locker) observe(ctx context.Context, observe func(context.Context, any), e Event) {
 	defer func() {
 		if r := recover(); r != nil {
-			l.panicked.Do(func() {
-				l.logger.Error("observer panicked", "panic", r, "event", fmt.Sprintf("%T", e), "stack", string(debug.Stack()))
+			l.logPanic.Do(func() {
+				l.config.Logger.Error("observer panicked", "panic", r, "event", fmt.Sprintf("%T", e), "stack", string(debug.Stack()))
 			})
 		}
 	}()
-	o.Observe(ctx, e)
+	observe(ctx, e)
 }
 
 // handOut ends a method that acquires: the caller gets the lock, or the error. Only of a
 // lock that was handed out are its renewals, its loss and its release reported.
 func (l *Locker) handOut(k *Lock, t *target, err error) (*Lock, error) {
-	if len(l.observers) > 0 {
-		e := AcquireDone{Names: t.names, Waited: l.clock.Elapsed() - t.asked, Err: err}
+	if len(l.config.Observers) > 0 {
+		e := AcquireDone{Names: t.names, Waited: l.now() - t.asked, Err: err}
 		var lost *lossError // already: the process was paused
 		if err == nil {
 			k.step(func(now time.Duration) {

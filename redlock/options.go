@@ -1,56 +1,25 @@
 package redlock
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
-	"math"
-	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/door"
-	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/pool"
 )
 
 // Option is what [New] and [NewWithPools] take.
-type Option interface{ apply(*config) }
+type Option interface{ config.Option }
 
 // LockOption is what the acquiring methods take. Each may also be given to
 // [New], where it becomes the default of every lock.
 type LockOption interface {
 	Option
-	applyLock(*lockConfig)
-}
-
-type config struct {
-	lockConfig
-	keyPrefix string
-	clock     clock.Clock
-	logger    *slog.Logger
-	observers []Observer
-	refused   []error       // options
-	anyNumber bool          // of nodes, even ones too
-	node      pool.Config   // what the nodes have in common
-	clients   []pool.Config // how the clients that are given reach their nodes, or nil
-}
-
-type lockConfig struct {
-	ttl             time.Duration
-	driftFactor     float64
-	minValidity     time.Duration
-	maxWait         time.Duration
-	maxAttempts     int
-	minDelay        time.Duration
-	maxDelay        time.Duration
-	outageTolerance time.Duration
-	autoRenew       bool
-	maxHold         time.Duration
-	minHold         time.Duration
-	fencing         bool
-	owner           string
-	foreign         door.Foreign
+	config.LockOption
 }
 
 // Defaults of the options of the same name.
@@ -63,35 +32,22 @@ const (
 	DefaultNodeTimeout     = 500 * time.Millisecond
 )
 
-const minTTL = 10 * time.Millisecond
-
-const unlimited time.Duration = math.MaxInt64 // of maxWait
-
-func defaults() config {
-	return config{
-		lockConfig: lockConfig{
-			ttl:             DefaultTTL,
-			driftFactor:     DefaultDriftFactor,
-			maxWait:         unlimited,
-			minDelay:        DefaultMinRetryDelay,
-			maxDelay:        DefaultMaxRetryDelay,
-			outageTolerance: DefaultOutageTolerance,
-			owner:           token.DefaultOwner(),
+func defaults() config.Locker {
+	return config.Locker{
+		Lock: config.Lock{
+			TTL:             DefaultTTL,
+			DriftFactor:     DefaultDriftFactor,
+			MaxWait:         config.Unlimited,
+			MinDelay:        DefaultMinRetryDelay,
+			MaxDelay:        DefaultMaxRetryDelay,
+			OutageTolerance: DefaultOutageTolerance,
+			Owner:           token.DefaultOwner(),
 		},
-		clock:  clock.System(),
-		logger: door.NoLogger,
-		node:   pool.Config{Timeout: DefaultNodeTimeout},
+		Clock:  clock.System(),
+		Logger: config.NoLogger,
+		Node:   pool.Config{Timeout: DefaultNodeTimeout},
 	}
 }
-
-type option func(*config)
-
-func (o option) apply(c *config) { o(c) }
-
-type lockOption func(*lockConfig)
-
-func (o lockOption) apply(c *config)         { o(&c.lockConfig) }
-func (o lockOption) applyLock(c *lockConfig) { o(c) }
 
 // WithTTL sets when the keys expire if nobody renews or releases the lock: for how long others are kept out if the holder
 // dies. The holder can rely on it for less: 8.4 s by default ([Lock.Validity]). Default 10 s. A whole number of milliseconds,
@@ -99,7 +55,7 @@ func (o lockOption) applyLock(c *lockConfig) { o(c) }
 //
 // Shorter means a crashed holder blocks others for less time; but everything that can delay the holder — a garbage
 // collection, a slow network, a paused machine — counts against it.
-func WithTTL(d time.Duration) LockOption { return lockOption(func(c *lockConfig) { c.ttl = d }) }
+func WithTTL(d time.Duration) LockOption { return config.LockFunc(func(c *config.Lock) { c.TTL = d }) }
 
 // WithDriftFactor sets by what fraction the clocks of nodes and client may run at different rates. TTL × factor + 2
 // ms is taken off the validity. Default 0.16. At least 0 and below 1. With a factor below the true difference two
@@ -109,13 +65,13 @@ func WithTTL(d time.Duration) LockOption { return lockOption(func(c *lockConfig)
 // default factor covers a client that is slowed down while nodes are sped up. A lower factor is safe where both sides
 // slew less: twice their maxslewrate, plus 0.001, is enough. So 0.01 needs "maxslewrate 4500" on all machines.
 func WithDriftFactor(f float64) LockOption {
-	return lockOption(func(c *lockConfig) { c.driftFactor = f })
+	return config.LockFunc(func(c *config.Lock) { c.DriftFactor = f })
 }
 
 // WithMinValidity sets how much validity a lock must have left when it is handed out. An attempt that leaves less has
 // failed. Default 0: any. Not negative, and well below the TTL less drift, or an ordinary delay makes attempts fail.
 func WithMinValidity(d time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.minValidity = d })
+	return config.LockFunc(func(c *config.Lock) { c.MinValidity = d })
 }
 
 // WithMaxWait bounds how long Acquire and Do wait for the lock, and not how long the work under it may take. A
@@ -123,7 +79,7 @@ func WithMinValidity(d time.Duration) LockOption {
 // they make one attempt, as [Locker.TryAcquire] does. Otherwise allow time for several round trips. When the time is
 // over, the error is context.DeadlineExceeded, and also ErrTaken if others held the lock.
 func WithMaxWait(d time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.maxWait = d })
+	return config.LockFunc(func(c *config.Lock) { c.MaxWait = d })
 }
 
 // WithMaxAttempts limits how many attempts Acquire and Do make. They then return the error of the
@@ -131,7 +87,9 @@ func WithMaxWait(d time.Duration) LockOption {
 //
 // It does not limit the time: a waiter can sleep for seconds between attempts, and makes none while
 // it is behind other callers of this Locker. Use [WithMaxWait] for that.
-func WithMaxAttempts(n int) LockOption { return lockOption(func(c *lockConfig) { c.maxAttempts = n }) }
+func WithMaxAttempts(n int) LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.MaxAttempts = n })
+}
 
 // WithRetryDelay sets how often waiters try again if no release notifies them: the holder uses another library, or the
 // nodes forbid notifications. Each pause is random between the two. Default 50 ms to 250 ms; 0 < shortest ≤ longest, and
@@ -140,19 +98,21 @@ func WithMaxAttempts(n int) LockOption { return lockOption(func(c *lockConfig) {
 // If releases do notify waiters, it only covers lost notifications: the first waiter tries after twice the shorter
 // delay, and then less and less often, down to every five seconds.
 func WithRetryDelay(shortest, longest time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.minDelay, c.maxDelay = shortest, longest })
+	return config.LockFunc(func(c *config.Lock) { c.MinDelay, c.MaxDelay = shortest, longest })
 }
 
 // WithOutageTolerance sets how long Acquire keeps trying while no quorum of nodes replies. Then it returns
 // ErrNoQuorum. Default 5 s. Not negative; 0: after the first such attempt. Permanent failures, as wrong passwords, are returned at once.
 func WithOutageTolerance(d time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.outageTolerance = d })
+	return config.LockFunc(func(c *config.Lock) { c.OutageTolerance = d })
 }
 
 // WithAutoRenew renews the lock in the background, at about a third of the TTL, for as long as it is held. Default:
 // off. Do always renews, unless its own options say WithAutoRenew(false). A lock that is renewed and never released
 // is held until the process ends; see [WithMaxHold]. It is not for a lock that is handed over ([Locker.Resume]).
-func WithAutoRenew(on bool) LockOption { return lockOption(func(c *lockConfig) { c.autoRenew = on }) }
+func WithAutoRenew(on bool) LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.AutoRenew = on })
+}
 
 // WithMaxHold ends the lock d after its acquisition, even if it is renewed. It then
 // counts as lost. Default 0: no limit, unlike [WithMaxWait]. From 10 ms to 366 days,
@@ -161,7 +121,7 @@ func WithAutoRenew(on bool) LockOption { return lockOption(func(c *lockConfig) {
 // The keys end with their TTL, so others wait for at most one TTL more. It
 // cannot stop the code that works under the lock: watch the lock's context.
 func WithMaxHold(d time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.maxHold = d })
+	return config.LockFunc(func(c *config.Lock) { c.MaxHold = d })
 }
 
 // WithMinHold keeps others out until d after the acquisition, even if the lock is released earlier: Release then makes
@@ -175,7 +135,7 @@ func WithMaxHold(d time.Duration) LockOption {
 // It takes effect at the release: the keys of a holder that dies, or has lost the lock, are not kept. So renew it, as
 // Do does. The nodes measure d by their own clocks, so it can end a few percent early.
 func WithMinHold(d time.Duration) LockOption {
-	return lockOption(func(c *lockConfig) { c.minHold = d })
+	return config.LockFunc(func(c *config.Lock) { c.MinHold = d })
 }
 
 // WithFencing gives each holder of a name a number, [Lock.FencingToken], that is larger than that of every earlier
@@ -187,14 +147,16 @@ func WithMinHold(d time.Duration) LockOption {
 // as long as every node keeps its counters, which are stored for a day after the last acquisition or renewal. With
 // [WithRestartGuard], numbers also grow after a restart has lost the counters, if the clocks of the
 // nodes agree to within half the guard minus one second.
-func WithFencing(on bool) LockOption { return lockOption(func(c *lockConfig) { c.fencing = on }) }
+func WithFencing(on bool) LockOption { return config.LockFunc(func(c *config.Lock) { c.Fencing = on }) }
 
 // WithNodeTimeout sets how long to wait for the reply of one node to one command. Default 500 ms. It must be
 // positive, and 366 days at most. It should be well below the TTL and well above the round trip to the nodes.
 //
 // When a majority hangs, TryAcquire, Renew and Release wait this long, or twice as long if they send a second command.
 // Acquire and Do try again, for as long as [WithOutageTolerance] says.
-func WithNodeTimeout(d time.Duration) Option { return option(func(c *config) { c.node.Timeout = d }) }
+func WithNodeTimeout(d time.Duration) Option {
+	return config.Func(func(c *config.Locker) { c.Node.Timeout = d })
+}
 
 // WithRestartGuard keeps a node that restarted less than maxTTL ago from granting locks: it may have forgotten locks
 // that it had granted. The node still renews and releases. The Redis page calls this delayed restarts. Without it,
@@ -204,29 +166,35 @@ func WithNodeTimeout(d time.Duration) Option { return option(func(c *config) { c
 // of this Locker that exceeds it is refused. Default 0: off. Not negative, and 366 days at most. The guard lasts a
 // quarter longer, because clocks run at different rates. It needs INFO: a node that denies it is not used.
 func WithRestartGuard(maxTTL time.Duration) Option {
-	return option(func(c *config) { c.node.RestartGuard = maxTTL })
+	return config.Func(func(c *config.Locker) { c.Node.RestartGuard = maxTTL })
 }
 
 // WithKeyPrefix sets what is put before each name to make its key. Default none: the name is the key. It must not
 // begin with "redlock:". A key has at most 1024 bytes. Clients with different prefixes do not exclude each other.
-func WithKeyPrefix(prefix string) Option { return option(func(c *config) { c.keyPrefix = prefix }) }
+func WithKeyPrefix(prefix string) Option {
+	return config.Func(func(c *config.Locker) { c.KeyPrefix = prefix })
+}
 
 // WithOwner sets the label that tells people who holds a lock. Default host:pid. At most 128 bytes of UTF-8 without
 // control characters. It is stored with the lock, and others see it in [QuorumError]: no secrets.
-func WithOwner(label string) LockOption { return lockOption(func(c *lockConfig) { c.owner = label }) }
+func WithOwner(label string) LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.Owner = label })
+}
 
 // WithLogger sets the logger for what no returned error reports: a lock that was lost, a node that fails, forbids
 // notifications or has two addresses (at level Warn), a node that is back (Info), and the first panic of an observer (Error).
 // Tokens are never logged. Default: none, except that package leader reports permanent failures to [slog.Default].
-func WithLogger(logger *slog.Logger) Option { return option(func(c *config) { c.logger = logger }) }
+func WithLogger(logger *slog.Logger) Option {
+	return config.Func(func(c *config.Locker) { c.Logger = logger })
+}
 
 // WithObserver adds an observer, which receives the events of the Locker, for metrics or tracing.
 // No event comes after Close has returned. After the Release of a lock, only [CleanedUp] may
 // come, and [ReleaseDone] if the context ended the waiting.
 func WithObserver(o Observer) Option {
-	return option(func(c *config) {
+	return config.Func(func(c *config.Locker) {
 		if o != nil {
-			c.observers = append(c.observers, o)
+			c.Observers = append(c.Observers, func(ctx context.Context, e any) { o.Observe(ctx, e) })
 		}
 	})
 }
@@ -234,9 +202,9 @@ func WithObserver(o Observer) Option {
 // WithDialer sets how connections to nodes are opened: through a tunnel, say. Default: a [net.Dialer]. TLS is added
 // on top where it is asked for. A connection must buffer some 16 KiB of writes, as a socket does; see [pool.Config].
 func WithDialer(dial pool.DialFunc) Option {
-	return option(func(c *config) {
-		c.refuseIf(dial == nil, "WithDialer(nil): no dialer")
-		c.node.Dial = dial
+	return config.Func(func(c *config.Locker) {
+		c.RefuseIf(dial == nil, "WithDialer(nil): no dialer")
+		c.Node.Dial = dial
 	})
 }
 
@@ -244,84 +212,17 @@ func WithDialer(dial pool.DialFunc) Option {
 // opens, for credentials that change: IAM tokens, or secrets that are rotated. They
 // replace those of the addresses. Default: none. See [pool.Config].
 func WithCredentials(f pool.CredentialsFunc) Option {
-	return option(func(c *config) {
-		c.refuseIf(f == nil, "WithCredentials(nil): no function")
-		c.node.Credentials = f
+	return config.Func(func(c *config.Locker) {
+		c.RefuseIf(f == nil, "WithCredentials(nil): no function")
+		c.Node.Credentials = f
 	})
 }
 
 // WithTLSConfig encrypts the connections to all nodes but unix sockets. Default: none, and TLS for rediss:// only. An
 // address that asks for no encryption (redis://) is refused together with it.
 func WithTLSConfig(t *tls.Config) Option {
-	return option(func(c *config) {
-		c.refuseIf(t == nil, "WithTLSConfig(nil): no configuration")
-		c.node.TLS = t
+	return config.Func(func(c *config.Locker) {
+		c.RefuseIf(t == nil, "WithTLSConfig(nil): no configuration")
+		c.Node.TLS = t
 	})
-}
-
-func (c *config) refuseIf(wrong bool, format string, args ...any) {
-	if wrong {
-		c.refused = append(c.refused, refuse(format, args...))
-	}
-}
-
-// validate returns what is wrong with the options; of those for locks, only the first.
-func (c *config) validate() error {
-	c.refuseIf(c.logger == nil, "WithLogger(nil): no logger")
-	c.refuseIf(len(c.keyPrefix) >= scripts.MaxKey,
-		"WithKeyPrefix(%.20q…): %d bytes leave no room for a name in a key of %d", c.keyPrefix, len(c.keyPrefix), scripts.MaxKey)
-	c.refuseIf(strings.HasPrefix(c.keyPrefix, scripts.Reserved),
-		"WithKeyPrefix(%.20q): keys that begin with %q are reserved", c.keyPrefix, scripts.Reserved)
-	n := c.node
-	c.refuseIf(n.Timeout <= 0 || n.Timeout > clock.Longest, "WithNodeTimeout(%v): not between 1ns and %v", n.Timeout, clock.Longest)
-	c.refuseIf(n.RestartGuard < 0 || n.RestartGuard > clock.Longest, "WithRestartGuard(%v): not between 0 and %v", n.RestartGuard, clock.Longest)
-	c.refuseIf(c.clients != nil && (n.Dial != nil || n.TLS != nil || n.Credentials != nil),
-		"WithDialer, WithTLSConfig and WithCredentials have no effect on clients that are given: set them there")
-	if err := c.lockConfig.validate(); err != nil {
-		c.refused = append(c.refused, err)
-	}
-	if err := inline(c.refused); err != nil {
-		return refuse("%v", err)
-	}
-	return nil
-}
-
-func (c *lockConfig) validate() error {
-	usable := c.ttl - clock.Drift(c.ttl, c.driftFactor)
-	label := token.CheckOwner(c.owner)
-	switch {
-	case label != nil:
-		return refuse("WithOwner(%.140q): %v", c.owner, label)
-	case c.ttl < minTTL || c.ttl > clock.Longest:
-		return refuse("WithTTL(%v): not between %v and %v", c.ttl, minTTL, clock.Longest)
-	case c.ttl%time.Millisecond != 0:
-		return refuse("WithTTL(%v): not a whole number of milliseconds", c.ttl)
-	case !(c.driftFactor >= 0 && c.driftFactor < 1): // not NaN either
-		return refuse("WithDriftFactor(%v): not at least 0 and below 1", c.driftFactor)
-	case usable <= 0:
-		return refuse("WithDriftFactor(%v): nothing is left of a TTL of %v", c.driftFactor, c.ttl)
-	case c.minValidity < 0:
-		return refuse("WithMinValidity(%v): negative", c.minValidity)
-	case c.minValidity >= usable:
-		return refuse("WithMinValidity(%v): a TTL of %v less drift is %v", c.minValidity, c.ttl, usable)
-	case c.maxAttempts < 0:
-		return refuse("WithMaxAttempts(%d): negative", c.maxAttempts)
-	case c.maxWait < 0:
-		return refuse("WithMaxWait(%v): negative", c.maxWait)
-	case c.minDelay <= 0 || c.maxDelay < c.minDelay || c.maxDelay > clock.Longest:
-		return refuse("WithRetryDelay(%v, %v): want 0 < min ≤ max ≤ %v", c.minDelay, c.maxDelay, clock.Longest)
-	case c.outageTolerance < 0:
-		return refuse("WithOutageTolerance(%v): negative", c.outageTolerance)
-	case c.maxHold != 0 && (c.maxHold < minTTL || c.maxHold > clock.Longest):
-		return refuse("WithMaxHold(%v): neither 0 nor between %v and %v", c.maxHold, minTTL, clock.Longest)
-	case c.minHold < 0 || c.minHold > clock.Longest:
-		return refuse("WithMinHold(%v): not between 0 and %v", c.minHold, clock.Longest)
-	case c.minHold > 0 && c.minHold < time.Millisecond:
-		return refuse("WithMinHold(%v): less than 1ms; the unit may be missing", c.minHold)
-	case c.maxHold > 0 && c.maxHold < c.minHold:
-		return refuse("WithMinHold(%v): longer than WithMaxHold(%v)", c.minHold, c.maxHold)
-	case c.maxHold > 0 && c.maxHold <= c.minValidity:
-		return refuse("WithMaxHold(%v): not longer than the minimum validity %v", c.maxHold, c.minValidity)
-	}
-	return nil
 }

@@ -41,7 +41,7 @@ func (l *Locker) awaitRetry(ctx context.Context) {
 		l.await(ctx, l.pacer.credits, time.After(probeEvery))
 		<-l.pacer.head
 	case <-ctx.Done():
-	case <-l.calls.closing.Done():
+	case <-l.ops.Closing.Done():
 	}
 }
 
@@ -55,7 +55,7 @@ func (l *Locker) hangs(ctx context.Context, silence time.Duration) bool {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return false
 	}
-	usual := make([]time.Duration, len(l.pools))
+	usual := make([]time.Duration, len(l.nodes))
 	for node := range usual {
 		usual[node] = l.queues.callTimeout(node)
 	}

@@ -109,13 +109,13 @@ const fullFor = time.Minute
 
 // process returns our name at the node, "" if that is not known yet. The first call subscribes. Waiters get news when
 // the name changes.
-func (q *queues) process(node int) string {
+func (q *queues) process(node int, key string) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n := &q.nodes[node]
 	if !n.listening {
 		n.listening = true
-		q.locker.pools[node].Listen(func(process string, err error) { q.subscribed(node, process, err) }, q.called)
+		q.locker.nodes[node].Server(key).Listen(func(process string, err error) { q.subscribed(node, process, err) }, q.called)
 	}
 	return n.process
 }
@@ -141,7 +141,7 @@ func (q *queues) forget(w *waiter) {
 // have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is called for so long.
 func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
 	node := q.locker.queueNode(key)
-	process, timeout := q.process(node), q.callTimeout(node)
+	process, timeout := q.process(node, key), q.callTimeout(node)
 	needs := timeout
 	if process == q.mute {
 		needs = max(needs, w.polls)
@@ -179,14 +179,14 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 			q.cancelLook(key)
 		case r.Err != nil && refusesWrites.MatchString(r.Err.Error()):
 			q.mu.Lock()
-			q.nodes[node].full = q.locker.clock.Elapsed() + fullFor
+			q.nodes[node].full = q.locker.now() + fullFor
 			q.mu.Unlock()
 		}
 		if w != nil {
 			w.notify(news{joined: err == nil, failed: err != nil, place: place})
 		}
 	}
-	q.locker.pools[node].Start(pool.Call{Script: script, To: lateReceiver{deliver}, Node: node, Began: q.locker.clock.Elapsed()})
+	q.locker.nodes[node].Route(key).Start(pool.Call{Script: script, To: lateReceiver{deliver}, Node: node, Began: q.locker.now()})
 }
 
 // lateReceiver takes late replies, so that the pool also sends to a node that owes some. It still learns who has left, and
@@ -207,8 +207,8 @@ func (q *queues) follow(key string, node int, timeout time.Duration) {
 // look makes nodes call a waiter after a pause, if the key is free and nobody is on the way.
 func (q *queues) look(key string, nodes lease.Set, pause time.Duration) *time.Timer {
 	return time.AfterFunc(pause, func() {
-		if q.locker.calls.enter() {
-			defer q.locker.calls.Done()
+		if q.locker.ops.Enter() {
+			defer q.locker.ops.Done()
 			for node := range nodes.All {
 				q.send(node, scripts.Look(key, q.callTimeout(node)), key, nil)
 			}
@@ -227,8 +227,8 @@ func (q *queues) cancelLook(key string) {
 
 // callTimeout returns how long a waiter that was called may take to come: four usual round trips.
 func (q *queues) callTimeout(node int) time.Duration {
-	limit := 4 * q.locker.pools[node].Stat().RoundTrip // the machine may have slept during one
-	return min(limit, q.locker.node.Timeout, longestPause) + 5*time.Millisecond
+	limit := 4 * q.locker.nodes[node].Stat().RoundTrip // the machine may have slept during one
+	return min(limit, q.locker.config.Node.Timeout, longestPause) + 5*time.Millisecond
 }
 
 // arrivalTimeout returns after how long a called waiter has come, or will not. The node may wait longer than callTimeout.
@@ -240,7 +240,7 @@ func (q *queues) releaseCalled(key string, node int, timeout time.Duration) {
 	q.follow(key, node, timeout)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	remember(q.passed, key, q.locker.clock.Elapsed())
+	remember(q.passed, key, q.locker.now())
 }
 
 // contendedFor is for how long it counts that others wanted a lock.
@@ -250,14 +250,14 @@ const contendedFor = time.Second
 func (q *queues) markContended(key string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	remember(q.contended, key, q.locker.clock.Elapsed()+contendedFor)
+	remember(q.contended, key, q.locker.now()+contendedFor)
 }
 
 // queueElsewhere reports whether others may queue for a key at a node that does not reply to
 // us. If a release of ours has called somebody within the last second, they queue where we do.
 func (q *queues) queueElsewhere(key string) bool {
 	_, usual := q.locker.queueNodes(key)
-	return q.locker.pools[usual].Stat().State != pool.Up && q.locker.clock.Elapsed() >= q.passedAt(key)+contendedFor
+	return q.locker.nodes[usual].Server(key).Stat().State != pool.Up && q.locker.now() >= q.passedAt(key)+contendedFor
 }
 
 // passedAt returns when we last learnt that a release of ours had called somebody; long ago, if we know of none.
@@ -283,7 +283,7 @@ func (q *queues) isContended(key string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	until, known := q.contended[key]
-	return known && q.locker.clock.Elapsed() < until
+	return known && q.locker.now() < until
 }
 
 // queueNodes returns the nodes where the waiters for a key queue: ours, and the usual one, of clients that reach all nodes.
@@ -295,14 +295,15 @@ func (l *Locker) queueNodes(key string) (ours, usual int) {
 	nodes := l.queues.nodes
 	l.queues.mu.Unlock()
 	of, most, reached, fallback := hash(key), uint64(0), uint64(0), uint64(0)
-	for i, p := range l.pools {
+	for i, n := range l.nodes {
+		p := n.Server(key)
 		stat, node := p.Stat(), &nodes[i]
 		server := stat.Identity.Server
 		if server == 0 {
 			server = hash(p.Host())
 		}
 		weight := (of ^ server) * 0x9e3779b97f4a7c15
-		away := stat.State == pool.Suspect || node.full != 0 && l.clock.Elapsed() < node.full
+		away := stat.State == pool.Suspect || node.full != 0 && l.now() < node.full
 		if !away && !node.lost && weight >= reached {
 			ours, reached = i, weight
 		} else if !away && reached == 0 && weight >= fallback { // no node can call us

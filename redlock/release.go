@@ -60,20 +60,20 @@ func (k *Lock) releaseLocked(now time.Duration) {
 		k.visitQueuesLocked()
 		k.endLocked(now, ErrReleased) // before anything deletes the keys: then another client may have the lock
 	}
-	k.deleteLocked(now, k.attempt.began+k.minHold)
+	k.deleteLocked(now, k.attempt.began+k.config.MinHold)
 }
 
 // visitQueuesLocked makes the release go to where others queue, so that the next is called, even if none of
 // our keys are there. Those who reach all nodes may queue elsewhere than we would.
 func (k *Lock) visitQueuesLocked() {
 	free := func(n lease.Node) bool { return n.Keys == lease.Free }
-	if k.foreign.DrawToken != nil || !slices.ContainsFunc(k.lease.Nodes[:k.lease.Size], free) {
+	if k.config.Compat.DrawToken != nil || !slices.ContainsFunc(k.lease.Nodes[:k.lease.Size], free) {
 		return // it could delete another client's lock with the same token there; or it goes everywhere
 	}
 	for _, key := range k.keys {
 		ours, usual := k.locker.queueNodes(key)
 		for _, node := range [...]int{ours, usual} {
-			if k.locker.pools[node].Stat().State != pool.Suspect {
+			if k.routes[node].Stat().State != pool.Suspect {
 				k.lease.AssumeKeys(1 << node)
 			}
 		}

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
 )
 
 // renewals is what a lock knows about its renewals. The lock's mutex guards it.
@@ -26,11 +26,11 @@ type renewals struct {
 // after Release; and ErrNoQuorum if too few nodes replied. Then the deadline can be later than before, or earlier if a
 // node has lost the keys: ask Validity. If ctx ends first, its error is returned, and the renewal goes on.
 func (k *Lock) Renew(ctx context.Context) error {
-	if !k.locker.calls.enter() {
+	if !k.locker.ops.Enter() {
 		return ErrClosed
 	}
-	defer k.locker.calls.Done()
-	if ended := door.Ended(ctx); ended != nil && k.Err() == nil {
+	defer k.locker.ops.Done()
+	if ended := lockctx.Ended(ctx); ended != nil && k.Err() == nil {
 		return k.locker.nothingSent("renew", k.names, ended)
 	}
 	var r *request
@@ -43,7 +43,7 @@ func (k *Lock) Renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.wait(ctx, k.locker.calls.closing.Done())
+	return r.wait(ctx, k.locker.ops.Closing.Done())
 }
 
 // renewLocked returns the renewal that is under way, or begins one.
@@ -65,7 +65,7 @@ func (k *Lock) newRenewalLocked(now time.Duration) time.Duration {
 
 // renewsLocked reports whether the next renewal is the timer's to begin.
 func (k *Lock) renewsLocked() bool {
-	return k.held && k.autoRenew && (k.renewal == nil || k.renewal.settled)
+	return k.held && k.config.AutoRenew && (k.renewal == nil || k.renewal.settled)
 }
 
 func (k *Lock) tick() {
@@ -85,7 +85,7 @@ func (k *Lock) tick() {
 // could not overtake these replies, and would only delay the renewals of other locks.
 func (k *Lock) awaitsRepliesLocked() bool {
 	idle := 0
-	for node := range k.locker.pools {
+	for node := range k.locker.nodes {
 		if k.inDoubt[node].underWay == 0 {
 			idle++
 		}
@@ -141,7 +141,7 @@ func (k *Lock) settleRenewalLocked(now time.Duration) *request {
 		return nil
 	}
 	r.settled = true
-	if len(k.locker.observers) > 0 {
+	if len(k.locker.config.Observers) > 0 {
 		k.observeLocked(RenewDone{Names: k.names, Took: now - r.began, Validity: k.validityLocked(now), Votes: r.votesLocked(), Err: r.err})
 	}
 	return r

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -113,20 +113,20 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 	}
 	if other := k.lease.Other(node, a.Server); other >= 0 {
 		vote, a.err = VoteFailed, errDuplicate
-		if a.Result == lease.Taken && k.foreign.DrawToken != nil {
+		if a.Result == lease.Taken && k.config.Compat.DrawToken != nil {
 			a.Result = lease.Failed // the server refuses what it has granted to us (see requestLocked)
 		}
 		if r.command.Op == lease.Release && k.lease.Nodes[node].Server != 0 {
 			a.Result = lease.Failed // the node's own server may have keys yet
 		}
-		if k.locker.pools[other].Stat().Identity.Server == a.Server { // or the two addresses have changed places
+		if k.routes[other].Stat().Identity.Server == a.Server { // or the two addresses have changed places
 			k.out.duplicate |= 1<<node | 1<<other
 		}
 	}
 	r.voteLocked(now, node, vote, a.err)
 	k.sendLocked(now, k.lease.Answer(now, node, r.command, a.Reply))
 	if r.command.Op == lease.Acquire && r.tallyLocked().Split() {
-		r.hurry()
+		r.abandonSlowNodes()
 	}
 	if r.command.Op == lease.Release {
 		k.releaseAnsweredLocked(now, r, node, a)
@@ -156,7 +156,7 @@ func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNode
 	switch c.Op {
 	case lease.Release:
 		open = k.locker.cleanup.expect(c.To.Len())
-		once = k.foreign.DrawToken != nil // a second copy could delete the next lock with the same token
+		once = k.config.Compat.DrawToken != nil // a second copy could delete the next lock with the same token
 	case lease.Refill:
 		open = k.held // Close or the maximum hold may have ended it
 	default:
@@ -169,7 +169,7 @@ func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNode
 		if !open {
 			unsent[node] = ErrClosed
 		} else {
-			unsent[node] = k.locker.pools[node].Enqueue(pool.Call{Script: script, To: r, Node: node, Began: c.At, Once: once})
+			unsent[node] = k.routes[node].Enqueue(pool.Call{Script: script, To: r, Node: node, Began: c.At, Once: once})
 		}
 		if unsent[node] == nil {
 			k.inDoubt[node].underWay++
@@ -178,17 +178,17 @@ func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNode
 	return unsent
 }
 
-// hurry stops waiting for nodes that take much longer than usual. A quorum has replied, and contenders have split its
+// abandonSlowNodes stops waiting for nodes that take much longer than usual. A quorum has replied, and contenders have split its
 // votes: all of them may now wait for a node that hangs, and nobody gets the lock.
-func (r *request) hurry() {
+func (r *request) abandonSlowNodes() {
 	l := r.lock.locker
 	timeout := time.Duration(0)
-	for node := range l.pools {
+	for node := range l.nodes {
 		timeout = max(timeout, l.queues.callTimeout(node))
 	}
 	time.AfterFunc(timeout, func() {
-		for node, p := range l.pools {
-			if p.Stat().RoundTrip > 0 {
+		for node, route := range r.lock.routes[:len(l.nodes)] {
+			if route.Stat().RoundTrip > 0 {
 				r.stopWaiting(node, errPending)
 			}
 		}
@@ -207,7 +207,7 @@ func (r *request) wait(ctx context.Context, stop <-chan struct{}) error {
 		return r.err
 	case <-ctx.Done():
 		failed := r.failure()
-		failed.Ended = door.Ended(ctx)
+		failed.Ended = lockctx.Ended(ctx)
 		return failed
 	case <-stop:
 		return ErrClosed
@@ -244,7 +244,7 @@ func (r *request) votesLocked() []NodeError {
 		if b.vote == VotePending || b.err == errPending || b.err == pool.ErrUnwanted { //nolint:errorlint // they are ours
 			b.vote, b.err = VotePending, errPending
 		}
-		votes[node] = NodeError{Op: r.op, Addr: r.lock.locker.pools[node].Name(), Vote: b.vote, Took: b.took, Err: b.err}
+		votes[node] = NodeError{Op: r.op, Addr: r.lock.locker.nodes[node].Name(), Vote: b.vote, Took: b.took, Err: b.err}
 	}
 	return votes
 }

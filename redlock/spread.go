@@ -92,8 +92,8 @@ func (k *Lock) readyToSpreadLocked() bool {
 		return false
 	}
 	var ready lease.Set
-	for node, p := range k.locker.pools {
-		if k.inDoubt[node].underWay == 0 && p.Stat().State == pool.Up {
+	for node, route := range k.routes[:k.lease.Size] {
+		if k.inDoubt[node].underWay == 0 && route.Stat().State == pool.Up {
 			ready |= 1 << node
 		}
 	}

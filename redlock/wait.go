@@ -8,8 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -22,11 +23,11 @@ const maxCompeting = 128
 // Callers of one process queue up for a lock, and the first competes for it. If others hold the lock
 // it joins the queue on a node, and sleeps until a release calls it (see queues) or it is time to try again.
 func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
-	key := lineKey{t.keys[0], t.outageTolerance, bits.Len64(uint64(max(t.maxDelay, DefaultMaxRetryDelay)))}
+	key := lineKey{t.keys[0], t.config.OutageTolerance, bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
 	if len(t.keys) > 1 {
 		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
 	}
-	line, first := l.lines.join(ctx, key, l.calls.closing.Done())
+	line, first := l.lines.join(ctx, key, l.ops.Closing.Done())
 	if !first {
 		return nil, l.gaveUp(ctx, t, line, nil)
 	}
@@ -51,11 +52,11 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		if failed.Ended != nil {
 			return nil, l.gaveUp(ctx, t, line, failed)
 		}
-		c.last, c.took = failed, l.clock.Elapsed()-k.attempt.began
+		c.last, c.took = failed, l.now()-k.attempt.began
 		line.last.Store(failed)
 		c.attempts++
 		switch {
-		case c.exhausted(), attempt == t.maxAttempts:
+		case c.exhausted(), attempt == t.config.MaxAttempts:
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
 			l.pacer.reachedQuorum()
@@ -70,7 +71,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 // gaveUp returns the error of a caller in a line whose wait has ended. cut is its own attempt, if
 // that was cut short. The last complete attempt knows more, unless the nodes have hung since.
 func (l *Locker) gaveUp(ctx context.Context, t *target, line *line, cut *QuorumError) error {
-	last, silence := line.last.Load(), line.silence(l.clock.Elapsed())
+	last, silence := line.last.Load(), line.silence(l.now())
 	if (last == nil || last.is(ErrTaken)) && l.hangs(ctx, silence) {
 		last = cmp.Or(cut, l.nothingSent("acquire", t.names, nil)).asOutage()
 	}
@@ -80,7 +81,7 @@ func (l *Locker) gaveUp(ctx context.Context, t *target, line *line, cut *QuorumE
 // selfWait returns an error if ctx ends with a lock of this Locker on one of the names. The wait
 // would then end before the name is free. The error matches what waiting would have led to.
 func (l *Locker) selfWait(ctx context.Context, t *target) error {
-	for lock := range door.EndsWith(ctx) {
+	for lock := range lockctx.EndsWith(ctx) {
 		k := lock.(*Lock)
 		own := slices.DeleteFunc(k.Names(), func(name string) bool { return !slices.Contains(t.names, name) })
 		if k.locker != l || len(own) == 0 {
@@ -89,7 +90,7 @@ func (l *Locker) selfWait(ctx context.Context, t *target) error {
 		failed := l.nothingSent("acquire", t.names, nil)
 		failed.Outcome, failed.Held, failed.Owner = ErrTaken, own, k.Owner()
 		failed.Detail = "the caller would wait for its own lock, and locks are not reentrant"
-		if t.maxWait < unlimited {
+		if t.config.MaxWait < config.Unlimited {
 			failed.Ended = context.DeadlineExceeded
 		}
 		return failed
@@ -99,7 +100,7 @@ func (l *Locker) selfWait(ctx context.Context, t *target) error {
 
 // interrupted returns the error of a wait that ctx or Close has ended, with what the last attempt met.
 func (l *Locker) interrupted(ctx context.Context, t *target, last *QuorumError) error {
-	ended := door.Ended(ctx)
+	ended := lockctx.Ended(ctx)
 	if ended == nil {
 		return ErrClosed
 	}
@@ -114,7 +115,7 @@ func (l *Locker) await(ctx context.Context, done <-chan struct{}, timeout <-chan
 	case <-done:
 	case <-timeout:
 	case <-ctx.Done():
-	case <-l.calls.closing.Done():
+	case <-l.ops.Closing.Done():
 	}
 }
 
@@ -125,7 +126,7 @@ func (l *Locker) letPass(ctx context.Context, key string) {
 
 // attemptOnce makes a single attempt. If others wait, it lets them pass first.
 func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
-	if i := slices.IndexFunc(t.keys, l.queues.isContended); i >= 0 && !t.foreign.SteadyDelay {
+	if i := slices.IndexFunc(t.keys, l.queues.isContended); i >= 0 && !t.config.Compat.SteadyDelay {
 		l.letPass(ctx, t.keys[i])
 		if ctx.Err() != nil || l.isClosed() {
 			return nil, l.interrupted(ctx, t, nil)
@@ -134,7 +135,7 @@ func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
 	k, err := l.attempt(ctx, t)
 	if k != nil && err != nil {
 		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
-		if failed.Ended != nil && !failed.quorumReplied() && l.hangs(ctx, l.clock.Elapsed()-k.attempt.began) {
+		if failed.Ended != nil && !failed.quorumReplied() && l.hangs(ctx, l.now()-k.attempt.began) {
 			return k, failed.asOutage()
 		}
 	}
@@ -181,13 +182,13 @@ func (c *contender) begin(ctx context.Context) {
 func (c *contender) compete(ctx context.Context) (*Lock, error) {
 	l := c.locker
 	if ctx.Err() == nil && !l.isClosed() {
-		c.line.asking.CompareAndSwap(0, int64(max(l.clock.Elapsed(), 1)))
+		c.line.asking.CompareAndSwap(0, int64(max(l.now(), 1)))
 		select {
 		case l.competing <- struct{}{}:
 			defer func() { <-l.competing }() // even if an adapter's function panics
 			return l.attempt(ctx, c.target)
 		case <-ctx.Done():
-		case <-l.calls.closing.Done():
+		case <-l.ops.Closing.Done():
 		}
 	}
 	return nil, l.gaveUp(ctx, c.target, c.line, nil)
@@ -198,7 +199,7 @@ func (c *contender) won(k *Lock) {
 	c.locker.pacer.reachedQuorum()
 	c.line.asking.Store(0)
 	c.line.outage = 0
-	here := c.locker.heldBy(c.target, c.names, c.ttl) // for those who give up before the next has asked
+	here := c.locker.heldBy(c.target, c.names, c.config.TTL) // for those who give up before the next has asked
 	here.Refused = 0
 	c.line.last.Store(here)
 	if c.met {
@@ -224,15 +225,15 @@ const longestPause = 2 * time.Minute
 
 // nameToQueueFor returns a name that others hold: that of the present queue, if others still have it.
 func (c *contender) nameToQueueFor() string {
-	present := func(name string) bool { return c.waiter != nil && c.waiter.key == c.locker.keyPrefix+name }
+	present := func(name string) bool { return c.waiter != nil && c.waiter.key == c.locker.config.KeyPrefix+name }
 	return c.last.busy[max(slices.IndexFunc(c.last.busy, present), 0)]
 }
 
 // awaitTurn waits in the queue for a name that others hold, until the caller is called or should try again.
 func (c *contender) awaitTurn(ctx context.Context, name string) {
-	l, key := c.locker, c.locker.keyPrefix+name
+	l, key := c.locker, c.locker.config.KeyPrefix+name
 	if c.waiter == nil {
-		c.waiter = l.queues.newWaiter(c.maxDelay)
+		c.waiter = l.queues.newWaiter(c.config.MaxDelay)
 	}
 	w := c.waiter
 	c.wanted = key
@@ -243,7 +244,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string) {
 	}
 	delay, poll, quiet := c.delays(ctx, l.queueNode(key))
 	join := func() time.Duration {
-		if !l.queues.join(w, key, l.clock.Elapsed()-c.asked, quiet) { //nolint:contextcheck // the subscription outlives this call
+		if !l.queues.join(w, key, l.now()-c.asked, quiet) { //nolint:contextcheck // the subscription outlives this call
 			return poll
 		}
 		return briefly(ctx, DefaultMinRetryDelay+l.queues.callTimeout(w.node)) // unless it replies; it may hang
@@ -278,7 +279,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string) {
 			timer.Reset(join()) // by now the called waiter has come, or it is our turn
 		case <-ctx.Done():
 			return
-		case <-l.calls.closing.Done():
+		case <-l.ops.Closing.Done():
 			return
 		}
 	}
@@ -303,7 +304,7 @@ func (c *contender) isTurn(n news) bool {
 //   - quiet: for how long a free key calls nobody, as others may hold the lock elsewhere; or 0
 func (c *contender) delays(ctx context.Context, node int) (delay, poll, quiet time.Duration) {
 	q := &c.locker.queues
-	delay = min(c.minDelay+rand.N(c.maxDelay-c.minDelay+1), longestPause)
+	delay = min(c.config.MinDelay+rand.N(c.config.MaxDelay-c.config.MinDelay+1), longestPause)
 	poll = max(delay, c.locker.lines.leastPause())
 	switch {
 	case c.last == nil: // no node was asked, so the lock may be free: only the first waiter has to have a chance
@@ -326,7 +327,7 @@ const minRoundTrip = 250 * time.Microsecond
 func (l *Locker) heldBy(t *target, held []string, left time.Duration) *QuorumError {
 	return &QuorumError{
 		Op: "acquire", Names: t.names, Held: held,
-		Quorum: lease.Quorum(len(l.pools)), Refused: 1, Outcome: ErrTaken, TTL: left,
+		Quorum: lease.Quorum(len(l.nodes)), Refused: 1, Outcome: ErrTaken, TTL: left,
 	}
 }
 
@@ -350,10 +351,10 @@ func (c *contender) pause(ctx context.Context, delay, quiet time.Duration, place
 	case quiet > 0: // this node has lost the key; or three have split the votes, and all wait
 		return quiet + min(behind(delay, place), rand.N(arrival<<min(c.splits, 16)))
 	}
-	if mute || c.foreign.SteadyDelay || c.last.foreign { // no release calls us
+	if mute || c.config.Compat.SteadyDelay || c.last.foreignHolder { // no release calls us
 		return max(delay, least)
 	}
-	pause := min(max(c.minDelay, least), longestPause)
+	pause := min(max(c.config.MinDelay, least), longestPause)
 	pause = max(pause, min(pause<<min(c.attempts, 16), lostCall))
 	for _, left := range []time.Duration{place.Left, c.last.TTL} {
 		if left > 0 {
@@ -374,7 +375,7 @@ func behind(delay time.Duration, place scripts.Joined) time.Duration {
 
 // exhausted notes since when there is an outage, and reports whether the attempt that failed was the last.
 func (c *contender) exhausted() bool {
-	now, outage := c.locker.clock.Elapsed(), c.last.is(ErrNoQuorum)
+	now, outage := c.locker.now(), c.last.is(ErrNoQuorum)
 	switch {
 	case !outage:
 		c.line.outage = 0
@@ -387,16 +388,16 @@ func (c *contender) exhausted() bool {
 // tolerance returns for how much longer the caller puts up with an outage. An outage that callers before it have met
 // counts from the moment this caller came: they must not spend their tolerance one after another.
 func (c *contender) tolerance(now time.Duration) time.Duration {
-	return c.outageTolerance - (now - max(c.line.outage, c.asked))
+	return c.config.OutageTolerance - (now - max(c.line.outage, c.asked))
 }
 
 // awaitNodes waits until the caller may retry during an outage, or its tolerance is over. Nodes can
 // be back at any time, so a retry delay above the default does not count: it is about holders.
 func (c *contender) awaitNodes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, c.tolerance(c.locker.clock.Elapsed()))
+	ctx, cancel := context.WithTimeout(ctx, c.tolerance(c.locker.now()))
 	defer cancel()
-	pause := min(c.minDelay, DefaultMinRetryDelay)
-	pause += rand.N(min(c.maxDelay, DefaultMaxRetryDelay) - pause + 1)
+	pause := min(c.config.MinDelay, DefaultMinRetryDelay)
+	pause += rand.N(min(c.config.MaxDelay, DefaultMaxRetryDelay) - pause + 1)
 	c.locker.await(ctx, nil, time.After(pause))
 	c.locker.awaitRetry(ctx)
 }

@@ -35,7 +35,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 
-	"github.com/redquorum/go-redlock/internal/door"
+
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -46,16 +46,14 @@ import (
 // A server and its replicas are not independent. A failover client is one node. Clients of a Redis
 // Cluster are refused.
 func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option) (*redlock.Locker, error) {
-	nodes, addrs := make([]pool.Config, len(clients)), make([]string, len(clients))
+	nodes := make([]pool.Config, len(clients))
 	for i, client := range clients {
 		var err error
 		if nodes[i], err = Node(client, i+1); err != nil {
 			return nil, fmt.Errorf("%w: node %d: %w", redlock.ErrConfig, i+1, err)
 		}
-		addrs[i] = nodes[i].Address
 	}
-	reach := door.WithClients(nodes, false).(redlock.Option)
-	return redlock.New(addrs, append([]redlock.Option{reach}, opts...)...)
+	return redlock.NewWithNodes(nodes, opts...)
 }
 
 // Node says how a client reaches its server. The number names the node in errors where the

@@ -6,8 +6,7 @@ import (
 	"sync"
 
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
-	"github.com/redquorum/go-redlock/internal/door"
-	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -22,7 +21,7 @@ type core struct {
 }
 
 // delegates are what the nodes are made of, if that can be compared.
-type delegates [lease.MaxNodes]any
+type delegates [9]any // a Locker has at most nine nodes
 
 // cores are those in use. Many programs make a Redsync for each lock, and would otherwise
 // connect each time.
@@ -86,7 +85,7 @@ func delegatesOf(pools []redis.Pool) (of delegates, ok bool) {
 }
 
 func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
-	nodes, addrs := make([]pool.Config, len(pools)), make([]string, len(pools))
+	nodes := make([]pool.Config, len(pools))
 	for i, p := range pools {
 		if p == nil {
 			return nil, fmt.Errorf("redsync: node #%d: nil pool", i)
@@ -95,10 +94,8 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 		if nodes[i], err = p.Node(i + 1); err != nil {
 			return nil, fmt.Errorf("redsync: node #%d: %w", i, err)
 		}
-		addrs[i] = nodes[i].Address
 	}
-	reach := door.WithClients(nodes, true).(redlock.Option)
-	locker, err := redlock.New(addrs, append([]redlock.Option{reach}, opts...)...)
+	locker, err := redlock.NewWithNodes(nodes, append([]redlock.Option{compat.WithEvenNodes()}, opts...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/door"
-	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
@@ -48,11 +47,11 @@ type Mutex struct {
 	trying atomic.Int32 // calls of Lock and TryLock under way
 
 	mu    sync.Mutex // guards what follows
-	value secret.Text
+	value compat.Secret
 	until time.Time
 	lock  *redlock.Lock // nil before Lock, if only the value is known, and after Unlock, unless that has failed
 	ended bool          // Unlock was called since Lock
-	drawn secret.Text   // by genValueFunc, the last time
+	drawn compat.Secret // by genValueFunc, the last time
 }
 
 // Name returns the name of the mutex, the key on the nodes.
@@ -174,7 +173,7 @@ func (m *Mutex) locked(ctx context.Context, k *redlock.Lock, err error) error {
 // holdLocked makes the lock that of the mutex.
 func (m *Mutex) holdLocked(k *redlock.Lock) {
 	m.lock, m.ended = k, false
-	m.value, m.until = secret.New(k.Token()), time.Now().Add(k.Validity())
+	m.value, m.until = compat.NewSecret(k.Token()), time.Now().Add(k.Validity())
 }
 
 // Unlock is [Mutex.UnlockContext] without a context.
@@ -326,18 +325,22 @@ func (m *Mutex) ValidContext(ctx context.Context) (bool, error) {
 }
 
 // inspect returns what the nodes have. Lock returns with a quorum, so the acquisition of k may still
-// be queued for another node, where an inspection overtakes it. Then inspect asks again. The node
-// timeout bounds that, because no vote is pending for longer.
+// be queued for another node, where an inspection overtakes it. Then inspect asks again,
+// a few times at most: on a busy Locker, the queued calls may be those of other locks.
 func (m *Mutex) inspect(ctx context.Context, locker *redlock.Locker, k *redlock.Lock) (*admin.Status, error) {
-	for {
-		var pending []int
-		if k != nil {
-			pending = door.PendingVotes(k)
-		}
+	const tries = 10
+	for try := 1; ; try++ {
+		before := locker.Nodes()
 		status, err := admin.Of(locker).Inspect(ctx, m.name)
-		overtook := func(node int) bool { return status.Nodes[node].Err == nil && status.Nodes[node].Token() != k.Token() }
-		if err != nil || !slices.ContainsFunc(pending, overtook) {
+		if err != nil || k == nil || try == tries {
 			return status, err
+		}
+		overtook := false
+		for i, n := range status.Nodes {
+			overtook = overtook || before[i].Waiting > 0 && n.Err == nil && n.Token() != k.Token()
+		}
+		if !overtook {
+			return status, nil
 		}
 		time.Sleep(minDelay)
 	}
@@ -385,7 +388,7 @@ func (m *Mutex) resume(ctx context.Context, value string, more ...redlock.LockOp
 // discard deletes what is left of a lock that could not be resumed.
 func (m *Mutex) discard(value string) {
 	if locker, err := m.redsync.start(); err == nil {
-		door.Behind(locker).Discard(m.name, value, m.expiry, m.like())
+		compat.Discard(locker, m.name, value, m.expiry, m.like())
 	}
 }
 
@@ -403,13 +406,13 @@ func (m *Mutex) begin() (*redlock.Locker, []redlock.LockOption, error) {
 		redlock.WithTTL(ttl),
 		redlock.WithDriftFactor(m.driftFactor),
 		redlock.WithMinValidity(m.minValidity(ttl)),
-		door.Like(m.like()).(redlock.LockOption),
+		compat.WithRules(m.like()),
 	}
 	return locker, options, nil
 }
 
-func (m *Mutex) like() door.Foreign {
-	like := door.Foreign{NoRefill: !m.setNXOnExtend, SteadyDelay: true}
+func (m *Mutex) like() compat.Rules {
+	like := compat.Rules{NoRefill: !m.setNXOnExtend, SteadyDelay: true}
 	if m.genValueFunc != nil {
 		like.DrawToken = m.draw
 	}
@@ -423,7 +426,7 @@ func (m *Mutex) draw() (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	again := value == m.drawn.Reveal()
-	m.drawn = secret.New(value)
+	m.drawn = compat.NewSecret(value)
 	if err == nil && again && (m.trying.Load() > 1 || m.lock != nil && m.lock.Validity() > 0) {
 		value = rand.Text()
 	}

@@ -3,7 +3,7 @@ package redsync
 import (
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/compat"
 )
 
 // Option changes a mutex that is being made.
@@ -84,7 +84,7 @@ func WithGenValueFunc(genValueFunc func() (string, error)) Option {
 // another process: to extend it, to ask whether it is valid, and to unlock it. Lock and TryLock
 // replace the value.
 func WithValue(v string) Option {
-	return OptionFunc(func(m *Mutex) { m.value = secret.New(v) })
+	return OptionFunc(func(m *Mutex) { m.value = compat.NewSecret(v) })
 }
 
 // WithFailFast is accepted and changes nothing: every operation returns as soon as its outcome is certain, except

@@ -17,7 +17,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/child"
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -202,7 +202,7 @@ func (r *runner) run(ctx context.Context) error {
 	released := lock.Release(ctx)
 	if err != nil && !result.Stopped && r.IsSet("min-hold") { // CMD was never started, so others may try at once
 		for _, name := range lock.Names() {
-			door.Behind(locker).Discard(name, lock.Token(), r.Duration("ttl"), door.Foreign{})
+			compat.Discard(locker, name, lock.Token(), r.Duration("ttl"), compat.Rules{})
 		}
 	}
 	switch {

@@ -8,6 +8,8 @@ import (
 // A Call is a script and its arguments, ready for the wire. Every node gets the same one, so it must not change.
 type Call struct {
 	Script *Script
+	// Key is its first key, by which a node chooses the server.
+	Key string
 	// Args is what follows the script's hash in EVALSHA: the number of keys, the keys, the arguments.
 	Args []any
 	// Size is about how many bytes the call takes on the wire.
@@ -123,6 +125,9 @@ const (
 func newCall(script *Script, keys []string, args ...any) *Call {
 	call := &Call{Script: script, Size: headSize}
 	call.Args = append(call.few[:0], len(keys))
+	if len(keys) > 0 {
+		call.Key = keys[0]
+	}
 	for _, key := range keys {
 		call.Args = append(call.Args, key)
 	}

@@ -16,8 +16,9 @@ package admin
 import (
 	"context"
 
-	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
@@ -25,7 +26,7 @@ import (
 
 // Admin inspects and manages the locks on some nodes. It is safe for concurrent use.
 type Admin struct {
-	locker door.Locker
+	locker *node.Set
 	close  func() error
 }
 
@@ -44,7 +45,7 @@ func New(addrs []string, opts ...redlock.Option) (*Admin, error) {
 
 // Of returns an Admin of the Locker's nodes. It uses the connections and options of the Locker, and ends with it.
 func Of(l *redlock.Locker) *Admin {
-	return &Admin{door.Behind(l), func() error { return nil }}
+	return &Admin{node.SetOf(l), func() error { return nil }}
 }
 
 // Close ends everything under way, and closes the connections. It is idempotent. After [Of], it does nothing.
@@ -53,15 +54,15 @@ func (a *Admin) Close() error { return a.close() }
 // begin begins an operation, which Close waits for. The returned context ends with ctx, and
 // when the Admin is closed. If begin returns no error, the caller must call end.
 func (a *Admin) begin(ctx context.Context, op string, names ...string) (_ context.Context, end func(), err error) {
-	if !a.locker.Enter() {
+	if !a.locker.Ops.Enter() {
 		return nil, nil, redlock.ErrClosed
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(a.locker.Closing, cancel)
+	stop := context.AfterFunc(a.locker.Ops.Closing, cancel)
 	end = func() {
 		stop()
 		cancel()
-		a.locker.Leave()
+		a.locker.Ops.Done()
 	}
 	if err := a.ended(ctx, op, names...); err != nil {
 		end()
@@ -72,11 +73,11 @@ func (a *Admin) begin(ctx context.Context, op string, names ...string) (_ contex
 
 // ended returns why the context of an operation has ended, or nil.
 func (a *Admin) ended(ctx context.Context, op string, names ...string) error {
-	if a.locker.Closing.Err() != nil {
+	if a.locker.Ops.Closing.Err() != nil {
 		return redlock.ErrClosed
 	}
-	if ended := door.Ended(ctx); ended != nil {
-		return &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(len(a.locker.Pools)), Ended: ended}
+	if ended := lockctx.Ended(ctx); ended != nil {
+		return &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(len(a.locker.Nodes)), Ended: ended}
 	}
 	return nil
 }
@@ -96,16 +97,16 @@ func (a *Admin) ask(
 		node int
 		pool.Result
 	}
-	replies := make(chan reply, len(a.locker.Pools)) // room for all, so late ones block nobody
+	replies := make(chan reply, len(a.locker.Nodes)) // room for all, so late ones block nobody
 	deliver := pool.ReceiverFunc(func(node int, r pool.Result) { replies <- reply{node, r} })
 	began, asked := a.locker.Clock.Elapsed(), 0
-	for node, p := range a.locker.Pools {
+	for node, p := range a.locker.Nodes {
 		if c := call(node); c != nil {
 			asked++
-			p.Start(pool.Call{Script: c, To: deliver, Node: node, Began: began})
+			p.Route(c.Key).Start(pool.Call{Script: c, To: deliver, Node: node, Began: began})
 		}
 	}
-	failed = make([]error, len(a.locker.Pools))
+	failed = make([]error, len(a.locker.Nodes))
 	for range asked {
 		select {
 		case r := <-replies:
@@ -133,7 +134,7 @@ func (a *Admin) requireQuorum(failed []error, op string, names ...string) error 
 			vote = redlock.VoteFailed
 			e.Failed++
 		}
-		e.Nodes = append(e.Nodes, redlock.NodeError{Op: op, Addr: a.locker.Pools[node].Name(), Vote: vote, Err: err})
+		e.Nodes = append(e.Nodes, redlock.NodeError{Op: op, Addr: a.locker.Nodes[node].Name(), Vote: vote, Err: err})
 	}
 	e.Granted = len(failed) - e.Failed
 	if e.Granted >= e.Quorum {

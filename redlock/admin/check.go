@@ -15,8 +15,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/door"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/pool"
@@ -62,7 +62,7 @@ func (f Finding) String() string {
 
 // Report is everything that [Admin.Check] found.
 type Report struct {
-	Findings []Finding // node by node, in the order of the addresses
+	Findings []Finding // server by node, in the order of the addresses
 }
 
 // Worst returns the highest level among the findings.
@@ -105,9 +105,9 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	defer end()
-	nodes := make([]*node, len(a.locker.Pools))
-	for i, p := range a.locker.Pools {
-		nodes[i] = &node{pool: p, locker: &a.locker, failed: make(map[string]error)}
+	nodes := make([]*server, len(a.locker.Nodes))
+	for i, p := range a.locker.Nodes {
+		nodes[i] = &server{pool: p.Server(a.locker.KeyPrefix + name), locker: a.locker, failed: make(map[string]error)}
 	}
 	// First this: it makes the restart guard look at the nodes.
 	if err := a.try(ctx, nodes, name); err != nil {
@@ -129,10 +129,10 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	return r, nil
 }
 
-// node is what Check knows of a node.
-type node struct {
+// server is what Check knows of a server.
+type server struct {
 	pool   *pool.Pool
-	locker *door.Locker
+	locker *node.Set
 
 	failed     map[string]error  // why it does not do something, by the word of the finding
 	roundTrip  time.Duration     // the shortest
@@ -145,9 +145,9 @@ type node struct {
 }
 
 // try uses the scripts on every node, by itself.
-func (a *Admin) try(ctx context.Context, nodes []*node, name string) error {
+func (a *Admin) try(ctx context.Context, nodes []*server, name string) error {
 	const ttl = 2 * time.Second
-	keys, value := []string{a.locker.KeyPrefix + name}, token.New(a.locker.Owner)
+	keys, value := []string{a.locker.KeyPrefix + name}, token.New(a.locker.Lock.Owner)
 	fencing := scripts.Fencing{Least: 1, TTL: ttl}
 	for _, step := range []struct {
 		what string
@@ -173,7 +173,7 @@ func (a *Admin) try(ctx context.Context, nodes []*node, name string) error {
 }
 
 // examine reads what the node says of itself.
-func (n *node) examine(ctx context.Context, channel string) {
+func (n *server) examine(ctx context.Context, channel string) {
 	// Old servers take one setting at a time, and a pattern could return passwords.
 	replies, err := n.pool.Ask(ctx, "TIME", "INFO", "CONFIG GET appendfsync", "CONFIG GET no-appendfsync-on-rewrite",
 		"PUBLISH "+channel+" check", "PUBSUB NUMSUB "+channel, "SUBSCRIBE "+channel)
@@ -184,7 +184,7 @@ func (n *node) examine(ctx context.Context, channel string) {
 		n.failed["reach"] = err
 		return
 	}
-	n.roundTrip = n.locker.Timeout
+	n.roundTrip = n.locker.Node.Timeout
 	for _, r := range replies {
 		n.roundTrip = min(n.roundTrip, r.Received-r.Sent)
 	}
@@ -214,7 +214,7 @@ func clockOf(reply pool.Reply) time.Duration {
 }
 
 // compareRate reads the node's clock once more, half a second after the first time.
-func (n *node) compareRate(ctx context.Context, first pool.Reply) {
+func (n *server) compareRate(ctx context.Context, first pool.Reply) {
 	select {
 	case <-time.After(500 * time.Millisecond):
 	case <-ctx.Done():
@@ -230,7 +230,7 @@ func (n *node) compareRate(ctx context.Context, first pool.Reply) {
 }
 
 // compare finds clocks that differ, servers with several addresses, and outages after restarts.
-func compare(nodes []*node) {
+func compare(nodes []*server) {
 	var clocks []time.Duration
 	restarted := 0
 	for _, n := range nodes {
@@ -255,7 +255,7 @@ func compare(nodes []*node) {
 	}
 }
 
-func (n *node) quarantined() bool { return errors.Is(n.failed["scripts"], pool.ErrRestarted) }
+func (n *server) quarantined() bool { return errors.Is(n.failed["scripts"], pool.ErrRestarted) }
 
 const (
 	endsExclusion = "exclusion: two clients can hold a lock at once"
@@ -264,7 +264,7 @@ const (
 	allow         = "see " + operations + "#setting-up-nodes for the rights that this user needs"
 )
 
-func (n *node) findings() (found []Finding) {
+func (n *server) findings() (found []Finding) {
 	add := func(level Level, what, seen, endangers, fix string) {
 		found = append(found, Finding{level, n.pool.Name(), what, strings.Join(strings.Fields(seen), " "), endangers, fix})
 	}
@@ -287,8 +287,8 @@ func (n *node) findings() (found []Finding) {
 		add(LevelError, "role", "a Sentinel", endsAvailable, "list its master instead")
 		return found // Everything else is a consequence.
 	}
-	if n.roundTrip > n.locker.Timeout/6 {
-		add(LevelWarning, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Timeout),
+	if n.roundTrip > n.locker.Node.Timeout/6 {
+		add(LevelWarning, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Node.Timeout),
 			"availability: on a bad day the replies come too late", "raise WithNodeTimeout, or use nodes that are closer")
 	}
 	if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
@@ -344,12 +344,12 @@ func (n *node) findings() (found []Finding) {
 			level, endangers = LevelError, "availability: too few nodes grant locks"
 		}
 		add(level, "uptime", fmt.Sprintf("grants no locks yet, because it restarted, or the address leads to another server (running for %v, restart guard %v)",
-			uptime, n.locker.RestartGuard), endangers, "wait, and restart nodes one at a time")
+			uptime, n.locker.Node.RestartGuard), endangers, "wait, and restart nodes one at a time")
 	}
-	if n.locker.RestartGuard > 0 {
+	if n.locker.Node.RestartGuard > 0 {
 		return found // it covers what a restart forgets
 	}
-	if uptime < max(n.locker.TTL, time.Minute) {
+	if uptime < max(n.locker.Lock.TTL, time.Minute) {
 		add(LevelWarning, "uptime", fmt.Sprintf("restarted %v ago", uptime), endsExclusion+" if the node has forgotten one",
 			"use WithRestartGuard in every client, and restart nodes one at a time")
 	}
@@ -361,13 +361,13 @@ func (n *node) findings() (found []Finding) {
 	return found
 }
 
-func (n *node) number(field string) int64 {
+func (n *server) number(field string) int64 {
 	number, _ := strconv.ParseInt(n.info[field], 10, 64)
 	return number
 }
 
 // forgets returns why the node may forget locks when it restarts.
-func (n *node) forgets() string {
+func (n *server) forgets() string {
 	sync, skip := n.info["appendfsync"], n.info["no-appendfsync-on-rewrite"]
 	switch {
 	case n.info["aof_enabled"] != "1":

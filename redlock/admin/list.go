@@ -63,7 +63,7 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 	literal := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
 	glob := literal.Replace(a.locker.KeyPrefix) + pattern
 	// Each node is read at its own pace. The cursor is empty after the last page.
-	cursors := slices.Repeat([]string{scripts.FirstPage}, len(a.locker.Pools))
+	cursors := slices.Repeat([]string{scripts.FirstPage}, len(a.locker.Nodes))
 	failed := make([]error, len(cursors))
 	seen := make(map[string]bool)
 	for slices.ContainsFunc(cursors, func(cursor string) bool { return cursor != "" }) {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/token"
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -124,7 +124,7 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 		if err != nil {
 			return nil, err
 		}
-		locks[i] = &Status{Name: name, Quorum: lease.Quorum(len(a.locker.Pools)), Nodes: make([]NodeStatus, len(a.locker.Pools)), asked: asked}
+		locks[i] = &Status{Name: name, Quorum: lease.Quorum(len(a.locker.Nodes)), Nodes: make([]NodeStatus, len(a.locker.Nodes)), asked: asked}
 		keys[i] = key
 	}
 	failed, err := a.ask(ctx, all(scripts.Inspect(keys)), func(node int, reply any) error {
@@ -145,7 +145,7 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 	for _, s := range locks {
 		for node, err := range failed {
 			n := &s.Nodes[node]
-			n.Addr, n.Err = a.locker.Pools[node].Name(), cmp.Or(err, n.Err)
+			n.Addr, n.Err = a.locker.Nodes[node].Name(), cmp.Or(err, n.Err)
 		}
 		s.answered = a.locker.Clock.Elapsed()
 		s.conclude()
@@ -200,8 +200,8 @@ func (s *Status) conclude() {
 // the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
 // for a status without tokens, or of other nodes. Keys on other nodes end with their TTL.
 func (a *Admin) Break(ctx context.Context, s *Status) error {
-	ours := func(n NodeStatus, p *pool.Pool) bool { return n.Addr == p.Name() }
-	if s == nil || !slices.EqualFunc(s.Nodes, a.locker.Pools, ours) {
+	ours := func(n NodeStatus, p node.Node) bool { return n.Addr == p.Name() }
+	if s == nil || !slices.EqualFunc(s.Nodes, a.locker.Nodes, ours) {
 		return fmt.Errorf("%w: Break: no status of these nodes", redlock.ErrConfig)
 	}
 	key, err := a.locker.Key(s.Name)
@@ -224,7 +224,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 		holders = map[string][]time.Duration{s.Token(): nil}
 	default:
 		select {
-		case <-time.After(a.locker.Timeout):
+		case <-time.After(a.locker.Node.Timeout):
 		case <-ctx.Done(): // inspect says so
 		}
 		now, err := a.inspect(ctx, "break", s.Name)

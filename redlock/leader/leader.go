@@ -19,7 +19,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -53,14 +54,14 @@ const (
 // Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
-	behind := door.Behind(locker)
+	set := node.SetOf(locker)
 	opts = append([]redlock.LockOption{redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64)}, opts...)
-	c := candidate{locker: behind, name: name}
+	c := candidate{locker: set, name: name}
 	for pause := usualPause; ; {
 		var failed error
 		var elected time.Duration
 		err := locker.Do(ctx, name, func(ctx context.Context, term *redlock.Lock) error {
-			elected, c.competed = behind.Clock.Elapsed(), true
+			elected, c.competed = set.Clock.Elapsed(), true
 			if err := lead(ctx, term); ctx.Err() == nil {
 				failed = err
 			}
@@ -72,7 +73,7 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 			return c.result()
 		case errors.Is(err, redlock.ErrConfig), errors.Is(err, redlock.ErrClosed):
 			return err
-		case failed != nil && behind.Clock.Elapsed()-elected < longestPause:
+		case failed != nil && set.Clock.Elapsed()-elected < longestPause:
 			pause = min(2*pause, longestPause)
 		default:
 			pause = usualPause
@@ -82,7 +83,7 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 		}
 		select {
 		case <-time.After(pause):
-		case <-behind.Closing.Done(): // Do returns ErrClosed
+		case <-set.Ops.Closing.Done(): // Do returns ErrClosed
 		case <-ctx.Done():
 			return c.result()
 		}
@@ -91,7 +92,7 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 
 // candidate is what one Run has learned about its chance to be elected.
 type candidate struct {
-	locker door.Locker
+	locker *node.Set
 	name   string
 
 	competed   bool          // it has led, or others were ahead of it
@@ -102,7 +103,7 @@ type candidate struct {
 // note takes the result of one call of Do.
 func (c *candidate) note(err error) {
 	// A wait can meet others first and fail later. Then only the Locker remembers them.
-	if errors.Is(err, redlock.ErrTaken) || c.locker.Contended(c.locker.KeyPrefix+c.name) {
+	if errors.Is(err, redlock.ErrTaken) || c.locker.Locks.Contended(c.name) {
 		c.competed = true
 	}
 	if permanent(err) {
@@ -113,7 +114,7 @@ func (c *candidate) note(err error) {
 // log reports why the candidate does not lead.
 func (c *candidate) log(err error) {
 	logger := c.locker.Logger
-	if now := c.locker.Clock.Elapsed(); logger == door.NoLogger && permanent(err) && now >= c.quietUntil {
+	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && permanent(err) && now >= c.quietUntil {
 		logger, c.quietUntil = slog.Default(), now+time.Minute
 	}
 	logger.Warn("not leading", "name", c.name, "reason", err)

@@ -13,7 +13,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -40,11 +41,10 @@ func Do(ctx context.Context, locker *redlock.Locker, name string, permits int, f
 	if permits < 1 || permits > MaxPermits {
 		return fmt.Errorf("%w: %d permits: not between 1 and %d", redlock.ErrConfig, permits, MaxPermits)
 	}
-	opts = append([]redlock.LockOption{redlock.WithAutoRenew(true)}, opts...)
-	opts = append(opts, redlock.WithMinHold(0)) // acquire may get more permits than it needs
-	return door.Run(ctx, locker, fn, func(ctx context.Context) (*redlock.Lock, error) {
+	return locker.DoWith(ctx, func(ctx context.Context, opts ...redlock.LockOption) (*redlock.Lock, error) {
+		opts = append(opts, redlock.WithMinHold(0)) // acquire may get more permits than it needs
 		return acquire(ctx, locker, name, permits, opts)
-	})
+	}, fn, opts...)
 }
 
 // acquire tries one permit, unless others want it. If it does not get that, it waits for all of them, and keeps the
@@ -53,13 +53,13 @@ func Do(ctx context.Context, locker *redlock.Locker, name string, permits int, f
 func acquire(ctx context.Context, locker *redlock.Locker, name string, permits int, opts []redlock.LockOption) (*redlock.Lock, error) {
 	permit := func(i int) string { return fmt.Sprintf("%s/%d", name, i+1) }
 	var won *redlock.Lock
-	behind, first := door.Behind(locker), permit(rand.N(permits))
-	if !behind.Contended(behind.KeyPrefix + first) {
+	first := permit(rand.N(permits))
+	if !node.SetOf(locker).Locks.Contended(first) {
 		if lock, err := locker.TryAcquire(ctx, first, opts...); err == nil {
 			return lock, nil
 		}
 	}
-	ctx, stop := door.WithCancelCause(ctx)
+	ctx, stop := lockctx.WithCancelCause(ctx)
 	defer stop(nil)
 	type result struct {
 		lock *redlock.Lock

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -289,7 +289,7 @@ func (c *tapped) Read(p []byte) (int, error) {
 }
 
 // WithClock sets the clock that validity is measured by.
-func WithClock(source clock.Clock) redlock.Option { return door.WithClock(source).(redlock.Option) }
+func WithClock(source clock.Clock) redlock.Option { return config.WithClock(source) }
 
 // BentClock is a clock whose readings a test can move.
 type BentClock struct {

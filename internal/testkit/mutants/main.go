@@ -86,7 +86,7 @@ func hunt(ctx context.Context, run string, sample int, packages []string, trust 
 			return err
 		}
 	}
-	path := filepath.Join(tree, "internal", "sim", "mutants", "caught.md")
+	path := filepath.Join(tree, "internal", "testkit", "mutants", "caught.md")
 	known := readTable(path)
 	var rows []row
 	var survivors []string

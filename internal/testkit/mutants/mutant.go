@@ -20,7 +20,7 @@ type mutant struct {
 
 // mutants returns the patches of a work tree.
 func mutants(tree string) ([]mutant, error) {
-	paths, err := filepath.Glob(filepath.Join(tree, "internal", "sim", "mutants", "*.patch"))
+	paths, err := filepath.Glob(filepath.Join(tree, "internal", "testkit", "mutants", "*.patch"))
 	if err != nil {
 		return nil, err
 	}

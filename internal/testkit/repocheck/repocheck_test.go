@@ -23,7 +23,7 @@ const module = "github.com/redquorum/go-redlock"
 // root returns the top directory of this checkout.
 func root(t *testing.T) string {
 	t.Helper()
-	dir, err := filepath.Abs("../..") // tests run in their package's directory
+	dir, err := filepath.Abs("../../..") // tests run in their package's directory
 	require.NoError(t, err)
 	text, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	require.NoError(t, err)

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/door"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -137,7 +137,7 @@ func (p *process) acquire(r *rand.Rand) *holder {
 	one := len(names) == 1 && r.IntN(2) == 0
 	ttl := pick(r, p.ttls())
 	h := &holder{process: p, ttl: ttl}
-	options := []redlock.LockOption{redlock.WithTTL(ttl), door.Like(door.Foreign{NoRefill: r.IntN(4) == 0}).(redlock.LockOption)}
+	options := []redlock.LockOption{redlock.WithTTL(ttl), compat.WithRules(compat.Rules{NoRefill: r.IntN(4) == 0})}
 	if h.renewed = r.IntN(4) == 0; h.renewed {
 		options = append(options, redlock.WithAutoRenew(true))
 		if r.IntN(2) == 0 {

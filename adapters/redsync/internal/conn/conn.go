@@ -9,8 +9,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	compat "github.com/redquorum/go-redlock/adapters/redsync/redis"
-	"github.com/redquorum/go-redlock/internal/secret"
+	driver "github.com/redquorum/go-redlock/adapters/redsync/redis"
+	"github.com/redquorum/go-redlock/internal/compat"
 )
 
 // Conn implements the interface with what a driver has.
@@ -24,7 +24,7 @@ type Conn struct {
 // do leaves the lock's value out of errors.
 func (c Conn) do(command string, args ...any) (any, error) {
 	reply, err := c.Do(command, args...)
-	return reply, secret.Cleaned(err)
+	return reply, compat.WithoutSecrets(err)
 }
 
 // Get is GET.
@@ -45,7 +45,7 @@ func (c Conn) PTTL(name string) (time.Duration, error) {
 }
 
 // Eval is EVALSHA, or EVAL if the node does not know the script.
-func (c Conn) Eval(script *compat.Script, keysAndArgs ...any) (any, error) {
+func (c Conn) Eval(script *driver.Script, keysAndArgs ...any) (any, error) {
 	args := []any{script.Hash}
 	if script.KeyCount >= 0 {
 		args = append(args, script.KeyCount)
@@ -60,7 +60,7 @@ func (c Conn) Eval(script *compat.Script, keysAndArgs ...any) (any, error) {
 }
 
 // ScriptLoad is SCRIPT LOAD.
-func (c Conn) ScriptLoad(script *compat.Script) error {
+func (c Conn) ScriptLoad(script *driver.Script) error {
 	hash, err := redis.String(c.do("SCRIPT", "LOAD", script.Src))
 	if err == nil {
 		script.Hash = hash

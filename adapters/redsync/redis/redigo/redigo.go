@@ -11,8 +11,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/adapters/redsync/internal/conn"
-	compat "github.com/redquorum/go-redlock/adapters/redsync/redis"
-	"github.com/redquorum/go-redlock/internal/secret"
+	driver "github.com/redquorum/go-redlock/adapters/redsync/redis"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -33,7 +33,7 @@ type Pool interface {
 // Its connections must implement [redis.ConnWithTimeout], as those that redigo
 // dials do; a type of your own around one has to pass these methods on. Without
 // them every operation fails with an error that says so. redsync does not need them.
-func NewPool(delegate Pool) compat.Pool {
+func NewPool(delegate Pool) driver.Pool {
 	return &node{delegate}
 }
 
@@ -50,13 +50,13 @@ func (n *node) Node(number int) (pool.Config, error) {
 // Delegate lets all that is made of the same redigo pool share its connections.
 func (n *node) Delegate() any { return n.delegate }
 
-func (n *node) Get(ctx context.Context) (compat.Conn, error) {
+func (n *node) Get(ctx context.Context) (driver.Conn, error) {
 	if ctx == nil {
 		return open(n.delegate.Get()), nil
 	}
 	c, err := n.delegate.GetContext(ctx)
 	if err != nil {
-		return nil, secret.Cleaned(err)
+		return nil, compat.WithoutSecrets(err)
 	}
 	return open(c), nil
 }

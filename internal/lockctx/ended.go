@@ -1,4 +1,5 @@
-package door
+// Package lockctx says why a context has ended, and with which locks it is certain to end.
+package lockctx
 
 import (
 	"context"

@@ -1,0 +1,40 @@
+// Package compat is all that adapters/redsync needs beyond the exported API. That module has its own
+// versions, so this package must stay compatible as if it were exported.
+package compat
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// Rules says how the locks of another library differ from ours.
+type Rules = config.Compat
+
+// WithRules makes a lock follow the rules.
+func WithRules(r Rules) redlock.LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.Compat = r })
+}
+
+// WithEvenNodes allows an even number of nodes. A quorum is still a majority.
+func WithEvenNodes() redlock.Option {
+	return config.Func(func(c *config.Locker) { c.EvenNodes = true })
+}
+
+// Discard deletes the key of name on every node where it holds the token, in the background. It
+// retries where a node does not reply, unless r has a DrawToken. It does nothing after Close.
+func Discard(l *redlock.Locker, name, token string, ttl time.Duration, r Rules) {
+	node.SetOf(l).Locks.Discard(name, token, ttl, r)
+}
+
+// Secret is a text that no printer shows.
+type Secret = secret.Text
+
+// NewSecret returns text as a Secret.
+func NewSecret(text string) Secret { return secret.New(text) }
+
+// WithoutSecrets returns the error of a server or a dialer without the secrets that it may repeat.
+func WithoutSecrets(err error) error { return secret.Cleaned(err) }

@@ -1,0 +1,65 @@
+// Package config holds what the options of package redlock set, and validates it. Other packages of
+// this repository can make options from it that users cannot.
+package config
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// Locker is the configuration of a redlock.Locker. Neither it nor [Lock] may be embedded in an
+// exported type, which would export their fields.
+type Locker struct {
+	Lock      Lock // the defaults of its locks
+	KeyPrefix string
+	Clock     clock.Clock
+	Logger    *slog.Logger
+	Observers []func(ctx context.Context, event any) // a redlock.Event is any value
+	EvenNodes bool                                   // an even number of nodes is allowed
+	Node      pool.Config                            // what the nodes have in common
+
+	errs []error // of options that were refused when they were applied
+}
+
+// Lock is the configuration of one lock. The options of the same names document the fields.
+type Lock struct {
+	TTL             time.Duration
+	DriftFactor     float64
+	MinValidity     time.Duration
+	MaxWait         time.Duration
+	MaxAttempts     int
+	MinDelay        time.Duration
+	MaxDelay        time.Duration
+	OutageTolerance time.Duration
+	AutoRenew       bool
+	MaxHold         time.Duration
+	MinHold         time.Duration
+	Fencing         bool
+	Owner           string
+	Compat          Compat
+}
+
+// Compat is how the locks of another library differ from ours.
+type Compat struct {
+	// DrawToken, unless it is nil, returns the token of an attempt. It may return the same one twice.
+	// So nodes refuse a key that already holds it, and an unconfirmed release is not repeated: it
+	// could delete the next lock.
+	DrawToken func() (string, error)
+	// NoRefill keeps a held lock from being restored on nodes that lack its keys.
+	NoRefill bool
+	// SteadyDelay makes a waiter retry after every retry delay, even if a release would wake it, and
+	// makes a single attempt yield to no waiter.
+	SteadyDelay bool
+}
+
+// Unlimited is the MaxWait that sets no limit.
+const Unlimited time.Duration = math.MaxInt64
+
+// NoLogger is the logger of a Locker that was given none. Its identity tells it from a logger with
+// which a program asks for silence.
+var NoLogger = slog.New(slog.DiscardHandler)

@@ -1,0 +1,32 @@
+package config
+
+import "github.com/redquorum/go-redlock/clock"
+
+// Option and LockOption are embedded in the interfaces of package redlock, and seal them.
+type (
+	// Option changes a [Locker].
+	Option interface{ apply(*Locker) }
+	// LockOption changes a [Lock].
+	LockOption interface{ applyLock(*Lock) }
+)
+
+// Func is a redlock.Option.
+type Func func(*Locker)
+
+func (f Func) apply(c *Locker) { f(c) }
+
+// LockFunc is a redlock.LockOption.
+type LockFunc func(*Lock)
+
+func (f LockFunc) apply(c *Locker)   { f(&c.Lock) }
+func (f LockFunc) applyLock(c *Lock) { f(c) }
+
+// Apply applies an option.
+func (c *Locker) Apply(o Option) { o.apply(c) }
+
+// Apply applies an option.
+func (c *Lock) Apply(o LockOption) { o.applyLock(c) }
+
+// WithClock sets the clock, for tests. Users do not get it: a clock that stands still would keep a
+// lock valid whose keys have expired.
+func WithClock(source clock.Clock) Func { return func(c *Locker) { c.Clock = source } }

@@ -1,0 +1,110 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+)
+
+// ErrConfig is redlock.ErrConfig.
+var ErrConfig = errors.New("redlock: configuration refused")
+
+// refusalError is a refused option, name or node list.
+type refusalError struct{ what string }
+
+func (e *refusalError) Error() string        { return "redlock: " + e.what }
+func (e *refusalError) Is(target error) bool { return target == ErrConfig }
+
+// Errorf returns an error that is [ErrConfig], with a text of one line.
+func Errorf(format string, args ...any) error {
+	return &refusalError{errtext.OneLine(fmt.Sprintf(format, args...))}
+}
+
+const minTTL = 10 * time.Millisecond
+
+// RefuseIf makes Validate fail if wrong is true.
+func (c *Locker) RefuseIf(wrong bool, format string, args ...any) {
+	if wrong {
+		c.errs = append(c.errs, Errorf(format, args...))
+	}
+}
+
+// Validate returns what is wrong with the options; of those for locks, only the first.
+func (c *Locker) Validate() error {
+	c.RefuseIf(c.Logger == nil, "WithLogger(nil): no logger")
+	c.RefuseIf(len(c.KeyPrefix) >= scripts.MaxKey,
+		"WithKeyPrefix(%.20q…): %d bytes leave no room for a name in a key of %d", c.KeyPrefix, len(c.KeyPrefix), scripts.MaxKey)
+	c.RefuseIf(strings.HasPrefix(c.KeyPrefix, scripts.Reserved),
+		"WithKeyPrefix(%.20q): keys that begin with %q are reserved", c.KeyPrefix, scripts.Reserved)
+	n := c.Node
+	c.RefuseIf(n.Timeout <= 0 || n.Timeout > clock.Longest, "WithNodeTimeout(%v): not between 1ns and %v", n.Timeout, clock.Longest)
+	c.RefuseIf(n.RestartGuard < 0 || n.RestartGuard > clock.Longest, "WithRestartGuard(%v): not between 0 and %v", n.RestartGuard, clock.Longest)
+	if err := c.Lock.Validate(); err != nil {
+		c.errs = append(c.errs, err)
+	}
+	if err := errtext.Join(c.errs); err != nil {
+		return Errorf("%v", err)
+	}
+	return nil
+}
+
+// Validate returns the first thing that is wrong with the options.
+func (c *Lock) Validate() error {
+	usable := c.TTL - clock.Drift(c.TTL, c.DriftFactor)
+	label := token.CheckOwner(c.Owner)
+	switch {
+	case label != nil:
+		return Errorf("WithOwner(%.140q): %v", c.Owner, label)
+	case c.TTL < minTTL || c.TTL > clock.Longest:
+		return Errorf("WithTTL(%v): not between %v and %v", c.TTL, minTTL, clock.Longest)
+	case c.TTL%time.Millisecond != 0:
+		return Errorf("WithTTL(%v): not a whole number of milliseconds", c.TTL)
+	case !(c.DriftFactor >= 0 && c.DriftFactor < 1): // not NaN either
+		return Errorf("WithDriftFactor(%v): not at least 0 and below 1", c.DriftFactor)
+	case usable <= 0:
+		return Errorf("WithDriftFactor(%v): nothing is left of a TTL of %v", c.DriftFactor, c.TTL)
+	case c.MinValidity < 0:
+		return Errorf("WithMinValidity(%v): negative", c.MinValidity)
+	case c.MinValidity >= usable:
+		return Errorf("WithMinValidity(%v): a TTL of %v less drift is %v", c.MinValidity, c.TTL, usable)
+	case c.MaxAttempts < 0:
+		return Errorf("WithMaxAttempts(%d): negative", c.MaxAttempts)
+	case c.MaxWait < 0:
+		return Errorf("WithMaxWait(%v): negative", c.MaxWait)
+	case c.MinDelay <= 0 || c.MaxDelay < c.MinDelay || c.MaxDelay > clock.Longest:
+		return Errorf("WithRetryDelay(%v, %v): want 0 < min ≤ max ≤ %v", c.MinDelay, c.MaxDelay, clock.Longest)
+	case c.OutageTolerance < 0:
+		return Errorf("WithOutageTolerance(%v): negative", c.OutageTolerance)
+	case c.MaxHold != 0 && (c.MaxHold < minTTL || c.MaxHold > clock.Longest):
+		return Errorf("WithMaxHold(%v): neither 0 nor between %v and %v", c.MaxHold, minTTL, clock.Longest)
+	case c.MinHold < 0 || c.MinHold > clock.Longest:
+		return Errorf("WithMinHold(%v): not between 0 and %v", c.MinHold, clock.Longest)
+	case c.MinHold > 0 && c.MinHold < time.Millisecond:
+		return Errorf("WithMinHold(%v): less than 1ms; the unit may be missing", c.MinHold)
+	case c.MaxHold > 0 && c.MaxHold < c.MinHold:
+		return Errorf("WithMinHold(%v): longer than WithMaxHold(%v)", c.MinHold, c.MaxHold)
+	case c.MaxHold > 0 && c.MaxHold <= c.MinValidity:
+		return Errorf("WithMaxHold(%v): not longer than the minimum validity %v", c.MaxHold, c.MinValidity)
+	}
+	return nil
+}
+
+// Key returns the key of a name, or why it cannot have one.
+func (c *Locker) Key(name string) (string, error) {
+	key := c.KeyPrefix + name
+	switch {
+	case name == "":
+		return "", Errorf("empty name")
+	case len(key) > scripts.MaxKey:
+		return "", Errorf("name %.20q…: its key is longer than %d bytes", name, scripts.MaxKey)
+	case strings.HasPrefix(key, scripts.Reserved):
+		return "", Errorf("name %q: keys that begin with %q are reserved", name, scripts.Reserved)
+	}
+	return key, nil
+}

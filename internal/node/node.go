@@ -1,0 +1,34 @@
+// Package node maps votes to servers. A [Node] has one vote in a quorum, and a [pool.Pool] speaks to
+// one server. Each kind of node has a file here, and [New] chooses among them.
+package node
+
+import "github.com/redquorum/go-redlock/pool"
+
+// Node is one vote. No method but Close waits for the network.
+type Node interface {
+	// Name returns the node's address without secrets.
+	Name() string
+	// Endpoint is the same for two nodes that are reached in the same way.
+	Endpoint() string
+	// Stat describes the node as a whole.
+	Stat() pool.Stat
+	// Route returns a route for the commands of one lock, given any of its keys.
+	Route(key string) Route
+	// Server returns the server that has the key, as far as is known.
+	Server(key string) *pool.Pool
+	// Close closes the connections, and waits for the node's goroutines.
+	Close() error
+}
+
+// Route carries commands for one lock to one node, in the order that package lease requires. It has
+// commands in flight at one server at a time. The methods are those of [pool.Pool], for that server.
+type Route interface {
+	Start(pool.Call)
+	Enqueue(pool.Call) error
+	Flush()
+	Stat() pool.Stat
+	Reconnect()
+}
+
+// New returns the node at an address. It does not connect.
+func New(c pool.Config) (Node, error) { return newStandalone(c) }

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/gate"
+)
+
+// Set is the nodes of a redlock.Locker, with what the packages that are built on it need to use them.
+type Set struct {
+	*config.Locker
+	Nodes []Node
+	Ops   *gate.Gate // the operations that Close ends and waits for
+	Locks Locks
+}
+
+// Locks is what a Locker can do beyond its exported methods.
+type Locks interface {
+	// Contended reports whether others wanted the lock on name a moment ago.
+	Contended(name string) bool
+	// Discard deletes the key of name wherever it holds the token, like that of a failed attempt.
+	Discard(name, token string, ttl time.Duration, rules config.Compat)
+}
+
+// Handle is embedded in redlock.Locker under an unexported alias, so it must export nothing.
+type Handle struct{ set *Set }
+
+// NewHandle returns the handle of s.
+func NewHandle(s *Set) Handle { return Handle{s} }
+
+func (h Handle) nodeSet() *Set { return h.set }
+
+// SetOf returns the Set of a *redlock.Locker.
+func SetOf(locker interface{ nodeSet() *Set }) *Set { return locker.nodeSet() }
