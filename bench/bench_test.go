@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 func TestTheReportIsWellFormed(t *testing.T) {
@@ -29,28 +31,10 @@ func TestTheReportIsWellFormed(t *testing.T) {
 	}
 }
 
-func TestTheProxyHoldsAnswersBackAndEnds(t *testing.T) {
-	c, err := startCluster(t.Context(), 1)
-	if errors.Is(err, errNoServer) {
-		t.Skip(err)
-	}
-	require.NoError(t, err)
-	defer func() { require.NoError(t, c.close()) }()
-	p, err := startProxy(c.addrs[0], 20*time.Millisecond)
-	require.NoError(t, err)
-	start := time.Now()
-	_, err = command(p.addr(), "PING")
-	require.NoError(t, err)
-	assert.GreaterOrEqual(t, time.Since(start), 20*time.Millisecond)
-	require.NoError(t, p.close())
-	_, err = command(p.addr(), "PING")
-	assert.Error(t, err)
-}
-
 // TestAHandOffIsMeasured keeps the scenes from rotting: nothing but the command plays them otherwise.
 func TestAHandOffIsMeasured(t *testing.T) {
-	c, err := startCluster(t.Context(), 3)
-	if errors.Is(err, errNoServer) {
+	c, err := startCluster(3)
+	if errors.Is(err, servers.ErrNotInstalled) {
 		t.Skip(err)
 	}
 	require.NoError(t, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +12,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/redis/rueidis"
 	"github.com/redis/rueidis/rueidislock"
+
+	"github.com/redquorum/go-redlock/internal/info"
 )
 
 // contention is the key of the contests.
@@ -118,16 +119,15 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 // executed returns how many commands the nodes have executed, those of scripts included.
 func executed(addrs []string) (sum int, err error) {
 	for _, addr := range addrs {
-		info, err := redis.String(command(addr, "INFO", "stats"))
+		text, err := redis.String(command(addr, "INFO", "stats"))
 		if err != nil {
 			return 0, err
 		}
-		_, rest, _ := strings.Cut(info, "total_commands_processed:")
-		var processed int
-		if _, err := fmt.Sscan(rest, &processed); err != nil {
-			return 0, err
+		processed, ok := info.Parse(text).Int("total_commands_processed")
+		if !ok {
+			return 0, fmt.Errorf("%s does not count its commands", addr)
 		}
-		sum += processed
+		sum += int(processed)
 	}
 	return sum, nil
 }

@@ -28,6 +28,9 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 func main() {
@@ -60,7 +63,7 @@ func run(ctx context.Context) (err error) {
 	}
 	if *list {
 		n := &nodes{healthy: make([]string, 5), sick: &cluster{addrs: make([]string, 5)}}
-		for _, r := range pairRows(ctx, n, true) {
+		for _, r := range pairRows(n, true) {
 			fmt.Printf("%-16s %s\n", r.key, r.title)
 		}
 		for _, s := range scenes(n, true) {
@@ -70,7 +73,7 @@ func run(ctx context.Context) (err error) {
 		return nil
 	}
 
-	n, end, err := startNodes(ctx)
+	n, end, err := startNodes()
 	if err != nil {
 		return err
 	}
@@ -79,7 +82,7 @@ func run(ctx context.Context) (err error) {
 
 	rep := &report{}
 	load := loadAverage()
-	for _, r := range pairRows(ctx, n, *quick) {
+	for _, r := range pairRows(n, *quick) {
 		if !rows.MatchString(r.key) {
 			continue
 		}
@@ -130,7 +133,7 @@ func run(ctx context.Context) (err error) {
 }
 
 // startNodes returns the nodes and what ends them.
-func startNodes(ctx context.Context) (_ *nodes, end func() error, err error) {
+func startNodes() (_ *nodes, end func() error, err error) {
 	var ends []func() error
 	end = func() error {
 		var errs []error
@@ -144,24 +147,25 @@ func startNodes(ctx context.Context) (_ *nodes, end func() error, err error) {
 			err = errors.Join(err, end())
 		}
 	}()
-	healthy, err := startCluster(ctx, 5)
+	healthy, err := startCluster(5)
 	if err != nil {
 		return nil, nil, err
 	}
 	ends = append(ends, healthy.close)
 	n := &nodes{healthy: healthy.addrs, distant: make(map[time.Duration][]string)}
-	if n.sick, err = startCluster(ctx, 5); err != nil {
+	if n.sick, err = startCluster(5); err != nil {
 		return nil, nil, err
 	}
 	ends = append(ends, n.sick.close)
 	for _, delay := range distances {
 		for _, addr := range n.healthy {
-			p, err := startProxy(addr, delay)
+			p, err := proxy.Start(addr)
 			if err != nil {
 				return nil, nil, err
 			}
-			ends = append(ends, p.close)
-			n.distant[delay] = append(n.distant[delay], p.addr())
+			ends = append(ends, p.Close)
+			p.Delay(proxy.Downstream, delay)
+			n.distant[delay] = append(n.distant[delay], p.Addr())
 		}
 	}
 	return n, end, nil
@@ -178,8 +182,10 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	server := "unknown server"
 	if text, err := redis.String(command(node, "INFO", "server")); err == nil {
 		// Valkey has both: its redis_version is the one that it is compatible with.
-		for _, m := range regexp.MustCompile(`(redis|valkey)_version:(\S+)`).FindAllStringSubmatch(text, -1) {
-			server = m[1] + "-server " + m[2]
+		for _, name := range []string{"redis", "valkey"} {
+			if version, ok := info.Parse(text)[name+"_version"]; ok {
+				server = name + "-server " + version
+			}
 		}
 	}
 	versions := []string{runtime.Version(), server}

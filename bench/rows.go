@@ -316,7 +316,7 @@ type nodes struct {
 var distances = []time.Duration{time.Millisecond, 5 * time.Millisecond}
 
 // pairRows are the rows that compare pairs, in the order of the table.
-func pairRows(ctx context.Context, n *nodes, quick bool) []*row {
+func pairRows(n *nodes, quick bool) []*row {
 	five := n.healthy
 	rounds, short := 9, 250*time.Millisecond
 	if quick {
@@ -354,7 +354,7 @@ func pairRows(ctx context.Context, n *nodes, quick bool) []*row {
 		sick := n.sick.addrs
 		for _, r := range []*row{steady, busy, first} {
 			r.before = func() error { return n.sick.hang(hung) }
-			r.after = func() error { return n.sick.wake(ctx) }
+			r.after = n.sick.wake
 		}
 		steady.subjects = []subject{
 			pairs(nameOurs, 1, openedOurs(sick)),

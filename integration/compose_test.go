@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/integration/internal/port"
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/testkit/port"
 )
 
 // composeCommands are both in use: the plugin, and docker-compose 1.29, which many distributions still have.
@@ -25,6 +25,9 @@ var composeCommands = [][]string{{"docker", "compose"}, {"docker-compose"}}
 // TestTheComposeFileRunsTheQuickStart starts the file that users are told to start, with what they have to start
 // it, and runs examples/quickstart on it.
 func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts containers; the quick start and the configuration have tests of their own")
+	}
 	image, err := nodes.Image()
 	require.NoError(t, err)
 	if image == "" {

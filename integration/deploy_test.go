@@ -1,37 +1,22 @@
 package integration_test
 
 import (
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/integration/internal/port"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
-// deploy/redis.conf is started as it stands, but for its port and directory.
+// deploy/redis.conf is started as it stands, but for its address and directory.
 func TestTheConfigurationToDeployIsFitForLocks(t *testing.T) {
 	t.Parallel()
-	server, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("there is no redis-server: ", err)
-	}
-	conf, err := filepath.Abs("../deploy/redis.conf")
+	server, err := servers.For(t).ServerFrom("../deploy/redis.conf")
 	require.NoError(t, err)
-	number, err := port.Reserve("127.0.0.1")
-	require.NoError(t, err)
-	cmd := exec.CommandContext(t.Context(), server, conf, "--port", strconv.Itoa(number), "--dir", t.TempDir())
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context kills it
-	addr := "127.0.0.1:" + strconv.Itoa(number)
-	require.Eventually(t, func() bool { return answers(addr) }, eventually, 10*time.Millisecond)
-	requireFit(t, addr)
+	requireFit(t, server.Addr())
 }
 
 // requireFit requires that Check finds nothing to improve, but for nodes that have just been started.

@@ -213,6 +213,9 @@ func (f *fleet) replace(from, to string, lists ...[]string) {
 }
 
 func TestAFleetMovesFromOneMasterToFiveNodesWithoutStandingStill(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a fleet of processes; the simulation has fleets, too")
+	}
 	t.Parallel()
 	five := nodes.Start(t, 5).Addrs()
 	one := five[:1] // the worst case: the old master is one of the new nodes, and its keys are the same
@@ -241,6 +244,9 @@ func TestAFleetMovesFromOneMasterToFiveNodesWithoutStandingStill(t *testing.T) {
 }
 
 func TestAFleetGoesOnWhenHalfOfItIsKilled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a fleet of processes; the simulation has fleets, too")
+	}
 	t.Parallel()
 	five := nodes.Start(t, 5).Addrs()
 	f := newFleet(t, redlock.DefaultTTL)
@@ -257,6 +263,9 @@ func TestAFleetGoesOnWhenHalfOfItIsKilled(t *testing.T) {
 }
 
 func TestANodeIsReplacedByAnotherWhileTheFleetGoesOn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a fleet of processes; the simulation has fleets, too")
+	}
 	t.Parallel()
 	const ttl = redlock.DefaultTTL
 	c := nodes.Start(t, 6)

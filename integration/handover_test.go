@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -189,13 +189,11 @@ func queueNode(t *testing.T, c *nodes.Cluster) (found *nodes.Node) {
 func commands(tb testing.TB, c *nodes.Cluster) (sum int) {
 	tb.Helper()
 	for _, n := range c.Nodes() {
-		info, err := redis.String(n.Do("INFO", "stats"))
+		text, err := redis.String(n.Do("INFO", "stats"))
 		require.NoError(tb, err)
-		_, rest, _ := strings.Cut(info, "total_commands_processed:")
-		var processed int
-		_, err = fmt.Sscan(rest, &processed)
-		require.NoError(tb, err)
-		sum += processed
+		processed, ok := info.Parse(text).Int("total_commands_processed")
+		require.True(tb, ok)
+		sum += int(processed)
 	}
 	return sum
 }

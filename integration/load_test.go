@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -20,6 +20,9 @@ import (
 // The machine may be busy, so this only finds out whether the throughput comes back
 // at all. internal/testkit/sim has the figures, in virtual time.
 func TestTheThroughputComesBackAfterAllNodesHaveHung(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loads the machine; the simulation tests load, too")
+	}
 	c := nodes.Start(t, 3)
 	c.Require(nodes.Pausing)
 	var won atomic.Int64

@@ -159,6 +159,9 @@ func requireNoTokensOfOurs(t *testing.T, c *nodes.Cluster) {
 }
 
 func TestRedsyncAndWeNeverHoldALockTogetherWhileNodesRestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("contends in real time; the test in turns checks exclusion, too")
+	}
 	t.Parallel()
 	c, ours, peer := startPeers(t)
 	const contenders = 3 // of each library

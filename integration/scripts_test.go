@@ -10,13 +10,13 @@ import (
 	"github.com/redquorum/go-redlock/integration/nodes"
 )
 
-// Otherwise these tests use an embedded node. Its Lua is another interpreter, and it knows no rights.
+// The scripts' tests start a local server themselves, but cannot start a container.
 func TestTheScriptsDoTheSameOnARealServer(t *testing.T) {
 	t.Parallel()
 	kind, err := nodes.Backend()
 	require.NoError(t, err)
-	if kind == nodes.Embedded {
-		t.Skip("there is no real server")
+	if kind != nodes.Container {
+		t.Skip("the nodes are not containers")
 	}
 	test := exec.CommandContext(t.Context(), "go", "test", "-count=1", "./internal/scripts")
 	test.Dir = ".."

@@ -1,8 +1,6 @@
 package conformance_test
 
 import (
-	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,11 +10,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/integration/internal/port"
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 func TestAProgramWorksWithNothingButItsImportsChanged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds two programs; the scenarios compare the libraries, too")
+	}
 	t.Parallel()
 	c := nodes.Start(t, 1)
 	if c.Kind() == nodes.Embedded {
@@ -24,7 +25,9 @@ func TestAProgramWorksWithNothingButItsImportsChanged(t *testing.T) {
 	}
 	text, err := os.ReadFile("testdata/program.go.txt")
 	require.NoError(t, err)
-	single, sentinel := c.Addrs()[0], startSentinel(t, c.Addrs()[0])
+	single := c.Addrs()[0]
+	sentinel, err := servers.For(t).Sentinel("locks", single, 1)
+	require.NoError(t, err)
 	for name, program := range map[string]string{
 		"redsync": string(text),
 		"ours":    strings.ReplaceAll(string(text), theirModule, ourPackage),
@@ -35,7 +38,7 @@ func TestAProgramWorksWithNothingButItsImportsChanged(t *testing.T) {
 			binary := filepath.Join(t.TempDir(), "program")
 			out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, path).CombinedOutput()
 			require.NoError(t, err, "%s", out)
-			for addr, master := range map[string]string{single: "", sentinel: "locks"} {
+			for addr, master := range map[string]string{single: "", sentinel.Addr(): "locks"} {
 				cmd := exec.CommandContext(t.Context(), binary, addr)
 				cmd.Env = append(os.Environ(), "SENTINEL_MASTER="+master)
 				out, err = cmd.Output() // go-redis logs to the other one
@@ -44,23 +47,4 @@ func TestAProgramWorksWithNothingButItsImportsChanged(t *testing.T) {
 			}
 		})
 	}
-}
-
-// startSentinel starts a sentinel that watches the master "locks", and returns its address.
-func startSentinel(t *testing.T, master string) string {
-	t.Helper()
-	server, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("there is no redis-server for a sentinel: ", err)
-	}
-	number, err := port.Reserve("127.0.0.1")
-	require.NoError(t, err)
-	host, masterPort, err := net.SplitHostPort(master)
-	require.NoError(t, err)
-	config := filepath.Join(t.TempDir(), "sentinel.conf")
-	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, "port %d\nsentinel monitor locks %s %s 1\n", number, host, masterPort), 0o600))
-	cmd := exec.CommandContext(t.Context(), server, config, "--sentinel")
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context kills it
-	return fmt.Sprint("127.0.0.1:", number)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 // Who the library is to the nodes, and the door that the harness leaves open for itself.
@@ -224,8 +225,8 @@ var Faults = []*Fault{
 				return err
 			}
 			return await("failed BGSAVE", func() (bool, error) {
-				info, err := redis.String(v.node.Do("INFO", "persistence"))
-				return strings.Contains(info, "rdb_last_bgsave_status:err"), err
+				text, err := redis.String(v.node.Do("INFO", "persistence"))
+				return info.Parse(text)["rdb_last_bgsave_status"] == "err", err
 			})
 		},
 		heal: func(v *victim) error { return errors.Join(v.reset("save"), v.reset("dir")) },

@@ -13,6 +13,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/info"
 )
 
 // Explain says what is wrong with a red cell, and how to try it again.
@@ -48,27 +49,17 @@ func NewReport(tb testing.TB, m *Matrix, began time.Time) *Report {
 	}
 	r := &Report{began: began, backend: backend, modules: modules(tb.Context()), results: map[*Fault][]*Result{}}
 	for _, c := range m.clusters {
-		info, err := redis.String(c.Node(0).Do("INFO", "server"))
+		text, err := redis.String(c.Node(0).Do("INFO", "server"))
 		if err != nil {
 			tb.Error(err)
 		}
-		r.server = "Redis " + field(info, "redis_version")
-		if valkey := field(info, "valkey_version"); valkey != "?" {
+		r.server = "Redis " + info.Parse(text)["redis_version"]
+		if valkey := info.Parse(text)["valkey_version"]; valkey != "" {
 			r.server = "Valkey " + valkey
 		}
 		break
 	}
 	return r
-}
-
-// field finds a value in the reply of INFO.
-func field(info, name string) string {
-	for line := range strings.Lines(info) {
-		if value, ok := strings.CutPrefix(line, name+":"); ok {
-			return strings.TrimSpace(value)
-		}
-	}
-	return "?"
 }
 
 // Add takes the results of a round.
@@ -200,6 +191,6 @@ func modules(ctx context.Context) string {
 		}
 	}
 	say("git", "log", "-1", "--format=go-redlock after commit %h")
-	say("go", "list", "-m", "github.com/gomodule/redigo", "github.com/Shopify/toxiproxy/v2", "github.com/testcontainers/testcontainers-go")
+	say("go", "list", "-m", "github.com/gomodule/redigo", "github.com/testcontainers/testcontainers-go")
 	return strings.Join(all, ", ")
 }

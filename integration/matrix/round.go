@@ -18,7 +18,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )

@@ -99,7 +99,6 @@ type choice struct {
 	detail string // what the nodes are, precisely
 	why    string
 	image  string // of containers
-	binary string // of processes
 }
 
 func (c choice) String() string {
@@ -111,7 +110,7 @@ type probes struct {
 	// container returns an image that containers can be made of, or why there is none.
 	container func(context.Context) (image, detail string, err error)
 	// process returns the path of a redis-server, or why there is none.
-	process func(context.Context) (binary, detail string, err error)
+	process func(context.Context) (detail string, err error)
 }
 
 // choose takes the backend that is demanded, or the most real one that can be had.
@@ -124,7 +123,7 @@ func choose(ctx context.Context, demanded string, p probes) (choice, error) {
 		c.image, c.detail, err = p.container(ctx)
 	case Process:
 		c.kind = Process
-		c.binary, c.detail, err = p.process(ctx)
+		c.detail, err = p.process(ctx)
 	case Embedded:
 		c.kind, c.detail = Embedded, embeddedDetail
 	case "":
@@ -143,9 +142,9 @@ func chooseFreely(ctx context.Context, p probes) choice {
 	if noContainer == nil {
 		return choice{kind: Container, detail: detail, image: image, why: "a Docker engine answers and has the image"}
 	}
-	binary, detail, noProcess := p.process(ctx)
+	detail, noProcess := p.process(ctx)
 	if noProcess == nil {
-		return choice{kind: Process, detail: detail, binary: binary, why: fmt.Sprintf("containers cannot be had: %s", oneLine(noContainer))}
+		return choice{kind: Process, detail: detail, why: fmt.Sprintf("containers cannot be had: %s", oneLine(noContainer))}
 	}
 	return choice{
 		kind: Embedded, detail: embeddedDetail,

@@ -66,7 +66,7 @@ func newDrivers(tb testing.TB, c choice, conf *config, n int) ([]driver, error) 
 	case Container:
 		return startContainers(tb, c.image, conf, n)
 	case Process:
-		return startProcesses(tb, c.binary, conf, n)
+		return startProcesses(tb, conf, n)
 	case Embedded:
 		return startEmbedded(tb, conf, n)
 	default:

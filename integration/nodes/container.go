@@ -22,7 +22,7 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 	tclog "github.com/testcontainers/testcontainers-go/log"
 
-	"github.com/redquorum/go-redlock/integration/internal/port"
+	"github.com/redquorum/go-redlock/internal/testkit/port"
 )
 
 const (

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/moby/moby/client"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 // Detect returns what each kind of node would be started from here, or why it cannot be.
@@ -24,7 +26,7 @@ func Detect(ctx context.Context, kind Kind) (func(tb testing.TB, n int, opts ...
 func ChooseWith(demanded, image string, noImage error, binary string, noBinary error) (Kind, string, error) {
 	c, err := choose(context.Background(), demanded, probes{
 		container: func(context.Context) (string, string, error) { return image, "image " + image, noImage },
-		process:   func(context.Context) (string, string, error) { return binary, binary, noBinary },
+		process:   func(context.Context) (string, error) { return binary, noBinary },
 	})
 	return c.kind, c.String(), err
 }
@@ -35,7 +37,7 @@ func (c *Cluster) Processes() map[int]string {
 	processes := map[int]string{}
 	for _, n := range c.nodes {
 		if p := n.driver.(*process); p.alive() != nil {
-			processes[p.alive().cmd.Process.Pid] = p.dir
+			processes[p.alive().PID()] = p.dir
 		}
 	}
 	return processes
@@ -67,13 +69,13 @@ func ContainerExists(ctx context.Context, id string) (bool, error) {
 
 // ProcessIsGone says whether no process has the id, or only one that has ended and was not waited for.
 func ProcessIsGone(pid int) bool {
-	state, known := processState(pid)
+	state, known := servers.ProcessState(pid)
 	return !known || state == 'Z'
 }
 
 var (
-	CanSweep     = canSweep
+	CanSweep     = servers.KnowsBirths
 	OwnerIsGone  = ownerIsGone
 	OwnerOf      = ownerOf
-	ProcessBirth = processBirth
+	ProcessBirth = servers.ProcessBirth
 )

@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
 )
 
 // A Node is one Redis server. Its address stays the same whatever is done to it.
@@ -222,26 +223,16 @@ func ask(ctx context.Context, conf *config, d driver) error {
 	}
 	defer conn.Close()
 	// Before PING is asked for, as PING may be answered by a stranger who took the port before our server could.
-	info, err := redis.String(conn.Do("INFO", "server"))
+	text, err := redis.String(conn.Do("INFO", "server"))
 	if err != nil {
 		return err
 	}
-	if err := d.owns(processID(info)); err != nil {
+	pid, _ := info.Parse(text).Int("process_id")
+	if err := d.owns(int(pid)); err != nil {
 		return err
 	}
 	_, err = conn.Do("PING")
 	return err
-}
-
-// processID finds the process id in the reply of INFO; 0 when it is not there.
-func processID(info string) int {
-	for line := range strings.Lines(info) {
-		if value, ok := strings.CutPrefix(line, "process_id:"); ok {
-			id, _ := strconv.Atoi(strings.TrimSpace(value))
-			return id
-		}
-	}
-	return 0
 }
 
 // tail returns the last lines of a log.

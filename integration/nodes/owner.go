@@ -6,11 +6,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 // owner names this process so that it is told from every other, also from one with the same id later.
 var owner = sync.OnceValue(func() string {
-	birth, _ := processBirth(os.Getpid())
+	birth, _ := servers.ProcessBirth(os.Getpid())
 	return ownerOf(os.Getpid(), birth)
 })
 
@@ -24,13 +26,13 @@ func ownerOf(pid int, birth string) string {
 func ownerIsGone(label string) bool {
 	fields := strings.Fields(label)
 	host, _ := os.Hostname()
-	if !canSweep || len(fields) != 3 || fields[0] != host {
+	if !servers.KnowsBirths || len(fields) != 3 || fields[0] != host {
 		return false
 	}
 	pid, err := strconv.Atoi(fields[1])
 	if err != nil {
 		return false
 	}
-	birth, alive := processBirth(pid)
+	birth, alive := servers.ProcessBirth(pid)
 	return !alive || birth != fields[2]
 }

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"reflect"
-	"strings"
 	"sync"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
 )
 
 // spares are containers that tests have left as good as new. Other tests take them: to start and remove a
@@ -78,7 +79,7 @@ func (c *containerNode) renew() error {
 		return err
 	}
 	for _, changes := range []string{"config|set", "acl|setuser", "replicaof"} {
-		if strings.Contains(commands, "cmdstat_"+changes) {
+		if info.Parse(commands)["cmdstat_"+changes] != "" {
 			return errors.New("configured by " + changes)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 // buildInvoices builds the program of docs/cron.md with the job in testdata/invoices.go. Its only

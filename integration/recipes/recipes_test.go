@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 // eventually is for busy machines: the locks of a dead process end after ten seconds.

@@ -13,13 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 // realNode names the environment variable with the host:port of a Redis server
 // to run the scenes against, beside the embedded node: miniredis is not Redis,
 // and its Lua is another interpreter. The scenes touch only keys, channels and
-// one ACL user with random names, and leave none of them behind.
+// one ACL user with random names, and leave none of them behind. Without the
+// variable, the tests start a server.
 const realNode = "REDLOCK_SCRIPTS_NODE"
 
 // A scene is one call of one script.
@@ -56,6 +58,12 @@ func onNodes(t *testing.T, test func(*node)) {
 	})
 	if addr := os.Getenv(realNode); addr != "" {
 		t.Run("real", func(t *testing.T) { test(newNode(t, addr, nil)) })
+	} else {
+		t.Run("real", func(t *testing.T) {
+			s, err := servers.For(t).Server()
+			require.NoError(t, err)
+			test(newNode(t, s.Addr(), nil))
+		})
 	}
 }
 

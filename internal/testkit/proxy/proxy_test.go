@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -13,25 +12,20 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/integration/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 // timeLimit is what a client waits for an answer that it should not get.
 const timeLimit = 200 * time.Millisecond
 
-func TestMain(m *testing.M) {
-	_ = os.Setenv(nodes.BackendVariable, string(nodes.Embedded)) // whoever answers behind a proxy
-	os.Exit(m.Run())
-}
-
-func front(t *testing.T) (*nodes.Node, *proxy.Proxy) {
+func front(t *testing.T) (*redlocktest.Node, *proxy.Proxy) {
 	t.Helper()
-	cluster := nodes.Start(t, 1)
+	cluster := redlocktest.Start(t, 1)
 	return cluster.Node(0), proxy.Front(t, cluster.Addrs())[0]
 }
 
-func dial(t *testing.T, p *proxy.Proxy) redis.Conn {
+func dial(t *testing.T, p interface{ Addr() string }) redis.Conn {
 	t.Helper()
 	conn, err := redis.Dial("tcp", p.Addr(), redis.DialConnectTimeout(5*time.Second), redis.DialReadTimeout(5*time.Second))
 	require.NoError(t, err)
@@ -55,10 +49,10 @@ func requireNoAnswer(t *testing.T, conn redis.Conn) {
 }
 
 // requireKey waits until the node has executed the request for key k.
-func requireKey(t *testing.T, n *nodes.Node) {
+func requireKey(t *testing.T, n *redlocktest.Node) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		exists, err := redis.Bool(n.Do("EXISTS", "k"))
+		exists, err := redis.Bool(dial(t, n).Do("EXISTS", "k"))
 		return err == nil && exists
 	}, 5*time.Second, 5*time.Millisecond)
 }
@@ -68,7 +62,7 @@ func requireEnded(t *testing.T, conn redis.Conn) {
 	t.Helper()
 	_, err := redis.ReceiveWithTimeout(conn, 5*time.Second)
 	require.Error(t, err)
-	if timeout, ok := errors.AsType[net.Error](err); ok {
+	if timeout := net.Error(nil); errors.As(err, &timeout) {
 		require.False(t, timeout.Timeout(), "the connection should have ended: %v", err)
 	}
 }
@@ -80,13 +74,13 @@ func ping(t *testing.T, p *proxy.Proxy) {
 }
 
 func TestWithoutAFaultEverythingPasses(t *testing.T) {
-	cluster := nodes.Start(t, 3)
+	cluster := redlocktest.Start(t, 3)
 	fleet := proxy.Front(t, cluster.Addrs())
 	require.Len(t, fleet.Addrs(), 3)
 	for i, p := range fleet {
 		_, err := dial(t, p).Do("SET", "k", i)
 		require.NoError(t, err)
-		got, err := redis.Int(cluster.Node(i).Do("GET", "k"))
+		got, err := redis.Int(dial(t, cluster.Node(i)).Do("GET", "k"))
 		require.NoError(t, err)
 		assert.Equal(t, i, got)
 	}
@@ -246,4 +240,26 @@ func TestOneFaultTakesThePlaceOfTheOther(t *testing.T) {
 	p.Drop(proxy.Upstream)
 	p.Heal()
 	ping(t, p)
+}
+
+func TestRetargetMovesNewConnectionsOnly(t *testing.T) {
+	first, p := front(t)
+	second := redlocktest.Start(t, 1).Node(0)
+	old := dial(t, p)
+	_, err := old.Do("PING")
+	require.NoError(t, err)
+	p.Retarget(second.Addr())
+	set(t, dial(t, p), "k")
+	requireKey(t, second)
+	set(t, old, "k")
+	requireKey(t, first)
+}
+
+func TestDelayHoldsBackOneDirectionOnly(t *testing.T) {
+	n, p := front(t)
+	p.Delay(proxy.Downstream, time.Hour)
+	conn := dial(t, p)
+	set(t, conn, "k")
+	requireKey(t, n)
+	requireNoAnswer(t, conn)
 }

@@ -1,4 +1,4 @@
-package nodes
+package servers
 
 import (
 	"bytes"
@@ -24,8 +24,8 @@ func processStat(pid int) ([][]byte, bool) {
 	return bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]), true
 }
 
-// processState returns the state letter of ps.
-func processState(pid int) (state byte, known bool) {
+// ProcessState returns the state letter of ps.
+func ProcessState(pid int) (state byte, known bool) {
 	fields, ok := processStat(pid)
 	if !ok || len(fields) == 0 {
 		return 0, false
@@ -33,8 +33,8 @@ func processState(pid int) (state byte, known bool) {
 	return fields[0][0], true
 }
 
-// processBirth tells a process from a later one with the same id: the time of its start, in ticks since boot.
-func processBirth(pid int) (birth string, alive bool) {
+// ProcessBirth tells a process from a later one with the same id: the time of its start, in ticks since boot.
+func ProcessBirth(pid int) (birth string, alive bool) {
 	const starttime = 22 - 3 // field 22 of the file, of which processStat leaves out two, counted from 0
 	fields, ok := processStat(pid)
 	if !ok || len(fields) <= starttime {
@@ -43,5 +43,5 @@ func processBirth(pid int) (birth string, alive bool) {
 	return string(fields[starttime]), true
 }
 
-// canSweep says whether processBirth is to be trusted.
-const canSweep = true
+// KnowsBirths says whether ProcessBirth is to be trusted.
+const KnowsBirths = true

@@ -1,6 +1,6 @@
 //go:build unix
 
-package nodes
+package servers
 
 import (
 	"errors"
@@ -18,8 +18,11 @@ const (
 
 // signal goes to the whole process group. A process that has ended meanwhile is no error: the caller sees its
 // end anyway, where it matters.
-func (r *run) signal(sig syscall.Signal) error {
-	if err := syscall.Kill(-r.cmd.Process.Pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
+func (p *Process) signal(sig syscall.Signal) error {
+	if !p.Alive() {
+		return nil
+	}
+	if err := syscall.Kill(-p.pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	return nil

@@ -1,0 +1,123 @@
+package servers
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/testkit/port"
+)
+
+const slots = 16384
+
+// A Cluster is a Redis Cluster, whose members take each other for down after two seconds.
+type Cluster struct {
+	Shards []*Group
+
+	lab      *Lab
+	settings []string
+	members  []*Server
+}
+
+// Cluster starts shards with so many replicas each, divides the slots evenly and in order, and
+// waits until all members agree. It needs Redis 7 or later.
+func (l *Lab) Cluster(shards, replicas int, settings ...string) (*Cluster, error) {
+	c := &Cluster{lab: l, settings: settings}
+	for i := range shards {
+		g, err := c.startShard(replicas)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := g.Master.Do("CLUSTER", "ADDSLOTSRANGE", i*slots/shards, (i+1)*slots/shards-1); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.settle(c.Shards...)
+}
+
+// AddShard adds a shard without slots, and waits until all members know it. All must be running.
+func (c *Cluster) AddShard(replicas int) (*Group, error) {
+	g, err := c.startShard(replicas)
+	if err != nil {
+		return nil, err
+	}
+	return g, c.settle(g)
+}
+
+// Addrs returns the addresses of all masters and replicas.
+func (c *Cluster) Addrs() []string { return Addrs(c.members) }
+
+func (c *Cluster) startShard(replicas int) (_ *Group, err error) {
+	members := make([]*Server, 1+replicas)
+	for i := range members {
+		if members[i], err = c.startMember(); err != nil {
+			return nil, err
+		}
+	}
+	g := &Group{Master: members[0], Replicas: members[1:]}
+	c.Shards = append(c.Shards, g)
+	return g, nil
+}
+
+func (c *Cluster) startMember() (*Server, error) {
+	bus, err := port.Reserve(host)
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.lab.Server(append([]string{
+		"cluster-enabled yes", fmt.Sprint("cluster-port ", bus), "cluster-node-timeout 2000",
+		"cluster-allow-replica-migration no", "repl-ping-replica-period 1",
+	}, c.settings...)...)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range c.members {
+		if _, err := other.Do("CLUSTER", "MEET", host, s.port, bus); err != nil {
+			return nil, err
+		}
+	}
+	c.members = append(c.members, s)
+	return s, nil
+}
+
+// settle attaches the replicas of new shards, and waits for the cluster to agree.
+func (c *Cluster) settle(shards ...*Group) error {
+	var replicas []*Server
+	for _, g := range shards {
+		id, err := redis.String(g.Master.Do("CLUSTER", "MYID"))
+		if err != nil {
+			return err
+		}
+		for _, s := range g.Replicas {
+			if err := await("a replica to meet its master", func() (bool, error) {
+				_, err := s.Do("CLUSTER", "REPLICATE", id)
+				return err == nil, err
+			}); err != nil {
+				return err
+			}
+		}
+		replicas = append(replicas, g.Replicas...)
+	}
+	for _, s := range replicas {
+		if err := s.awaitReplication(); err != nil {
+			return err
+		}
+	}
+	return await("the cluster to agree", c.agrees)
+}
+
+func (c *Cluster) agrees() (bool, error) {
+	for _, s := range c.members {
+		state, err := redis.String(s.Do("CLUSTER", "INFO"))
+		if info.Parse(state)["cluster_state"] != "ok" {
+			return false, err
+		}
+		nodes, err := redis.String(s.Do("CLUSTER", "NODES"))
+		if strings.Count(nodes, "master") != len(c.Shards) || strings.Count(nodes, "slave") != len(c.members)-len(c.Shards) {
+			return false, err
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,95 @@
+package servers
+
+import (
+	"fmt"
+	"net"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+// A Group is a master with its replicas and Sentinels, in the roles that they began with.
+type Group struct {
+	Master    *Server
+	Replicas  []*Server
+	Sentinels []*Server
+}
+
+// Replica starts a replica of master and waits until it is in step.
+func (l *Lab) Replica(master *Server, settings ...string) (*Server, error) {
+	s, err := l.Server(append([]string{
+		fmt.Sprintf("replicaof %s %d", host, master.port),
+		fmt.Sprintf("masterauth %q", master.password),
+	}, settings...)...)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.awaitReplication()
+}
+
+// awaitReplication also waits for the stream to flow, as a cluster does not promote a replica that
+// has received nothing.
+func (s *Server) awaitReplication() error {
+	return await("replication to "+s.Addr(), func() (bool, error) {
+		fields, err := s.Info()
+		flows := fields["cluster_enabled"] != "1" || fields["slave_repl_offset"] != "0"
+		return fields["master_link_status"] == "up" && flows, err
+	})
+}
+
+// Sentinel starts a Sentinel that watches the master at addr under name, and takes it for down
+// after two seconds. Each setting is a line of sentinel.conf.
+func (l *Lab) Sentinel(name, addr string, quorum int, settings ...string) (*Server, error) {
+	ip, number, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	return l.start(append([]string{
+		fmt.Sprintf("sentinel monitor %s %s %s %d", name, ip, number, quorum),
+		"sentinel down-after-milliseconds " + name + " 2000",
+		"sentinel failover-timeout " + name + " 2000",
+	}, settings...), "--sentinel")
+}
+
+// Group starts a group and waits until each Sentinel knows all members. The settings are those of
+// the master and the replicas.
+func (l *Lab) Group(name string, replicas, sentinels int, settings ...string) (*Group, error) {
+	master, err := l.Server(settings...)
+	if err != nil {
+		return nil, err
+	}
+	g := &Group{master, make([]*Server, replicas), make([]*Server, sentinels)}
+	for i := range replicas {
+		if g.Replicas[i], err = l.Replica(master, settings...); err != nil {
+			return nil, err
+		}
+	}
+	var auth []string
+	if master.password != "" {
+		auth = []string{"sentinel auth-pass " + name + " " + master.password}
+	}
+	for i := range sentinels {
+		if g.Sentinels[i], err = l.Sentinel(name, master.Addr(), sentinels/2+1, auth...); err != nil {
+			return nil, err
+		}
+	}
+	return g, await("the Sentinels to know the group", func() (bool, error) { return g.known(name) })
+}
+
+func (g *Group) known(name string) (bool, error) {
+	for _, s := range g.Sentinels {
+		others, err := redis.Values(s.Do("SENTINEL", "SENTINELS", name))
+		if err != nil || len(others) != len(g.Sentinels)-1 {
+			return false, err
+		}
+		replicas, err := redis.Values(s.Do("SENTINEL", "REPLICAS", name))
+		if err != nil || len(replicas) != len(g.Replicas) {
+			return false, err
+		}
+		for _, replica := range replicas {
+			if fields, err := redis.StringMap(replica, nil); fields["master-link-status"] != "ok" {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,84 @@
+// Package servers starts redis-server processes for tests and benchmarks: single servers, replicas,
+// groups that Sentinels watch, and clusters. They listen on the loopback interface.
+package servers
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	host     = "127.0.0.1"
+	patience = time.Minute // bounds each wait
+)
+
+// ErrNotInstalled means that there is no server to start.
+var ErrNotInstalled = errors.New("no redis-server in PATH (on Debian: apt-get install redis-server)")
+
+// Binary returns the path of redis-server.
+func Binary() (string, error) {
+	if !processesSupported {
+		return "", fmt.Errorf("processes are not supported on %s", runtime.GOOS)
+	}
+	path, err := exec.LookPath("redis-server")
+	if err != nil {
+		return "", ErrNotInstalled
+	}
+	return path, nil
+}
+
+// A Lab owns servers and their files. The zero value is ready, and safe for concurrent use.
+type Lab struct {
+	mu      sync.Mutex
+	servers []*Server
+}
+
+// For returns a Lab that is closed when the test ends. Without a redis-server the test is skipped,
+// or fails if CI is true.
+func For(tb testing.TB) *Lab {
+	tb.Helper()
+	if _, err := Binary(); err != nil {
+		if os.Getenv("CI") == "true" {
+			tb.Fatal(err)
+		}
+		tb.Skip(err)
+	}
+	l := new(Lab)
+	tb.Cleanup(func() {
+		if err := l.Close(); err != nil {
+			tb.Error(err)
+		}
+	})
+	return l
+}
+
+// Close kills the servers and removes their files.
+func (l *Lab) Close() (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.servers {
+		err = errors.Join(err, s.Kill(), os.RemoveAll(s.dir))
+	}
+	return err
+}
+
+// await polls until done reports true, and returns the error that came with that.
+func await(what string, done func() (bool, error)) error {
+	deadline := time.Now().Add(patience)
+	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+		ok, err := done()
+		if ok {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return errors.Join(fmt.Errorf("timed out waiting for %s", what), err)
+		}
+		time.Sleep(pause)
+	}
+}
