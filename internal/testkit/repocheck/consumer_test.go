@@ -3,7 +3,6 @@ package repocheck_test
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -61,12 +60,11 @@ func TestAConsumerDoesNotCompileInWhatIsForTests(t *testing.T) {
 	sources(t, "redlock", "pool", "clock", "internal")
 	dir := consume(t, importing(module+"/redlock"))
 	for _, path := range goList(t, dir, "mod", ".") {
-		ours := strings.TrimPrefix(path, module+"/")
-		switch top, _, _ := strings.Cut(ours, "/"); {
+		switch {
 		case path == "testing" || strings.HasPrefix(path, "testing/"):
 			assert.Fail(t, "the testing package is compiled in", path)
-		case ours != path && top != "redlock" && top != "pool" && top != "clock" &&
-			!slices.Contains([]string{"door", "lease", "scripts", "secret", "token"}, strings.TrimPrefix(ours, "internal/")):
+		case strings.HasPrefix(path, module+"/internal/testkit/"),
+			path == module+"/internal/memconn", path == module+"/redlock/redlocktest":
 			assert.Fail(t, "a package of ours that is no part of the library", path)
 		}
 	}

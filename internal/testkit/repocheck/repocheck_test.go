@@ -32,7 +32,7 @@ func root(t *testing.T) string {
 }
 
 // A source is a Go file that is not a test. Build tags are ignored: what is true
-// of the house is true on every platform.
+// of the repository is true on every platform.
 type source struct {
 	path string // relative to the root, with slashes
 	file *ast.File
@@ -79,15 +79,6 @@ func parse(t *testing.T, path string, text any) source {
 	file, err := parser.ParseFile(fset, path, text, parser.ParseComments|parser.SkipObjectResolution)
 	require.NoError(t, err)
 	return source{path, file, fset}
-}
-
-// imports returns what the file imports.
-func (s source) imports() []string {
-	var all []string
-	for _, spec := range s.file.Imports {
-		all = append(all, strings.Trim(spec.Path.Value, "`\""))
-	}
-	return all
 }
 
 // goList runs `go list -deps` in a directory.
