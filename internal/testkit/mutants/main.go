@@ -13,6 +13,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -75,6 +76,16 @@ func hunt(ctx context.Context, run string, sample int, packages []string, trust 
 		return err
 	}
 	chosen := slices.DeleteFunc(slices.Clone(all), func(m mutant) bool { return !wanted.MatchString(m.name) })
+	if len(chosen) == 0 {
+		return fmt.Errorf("no mutant matches %q", run)
+	}
+	var stale error
+	for _, m := range chosen {
+		stale = errors.Join(stale, m.check(ctx, scratch))
+	}
+	if stale != nil {
+		return stale
+	}
 	if sample > 0 {
 		rand.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 		chosen = chosen[:min(sample, len(chosen))]

@@ -66,12 +66,17 @@ func (m mutant) first(packages []string) []string {
 func (m mutant) apply(ctx context.Context, dir string) error  { return m.git(ctx, dir) }
 func (m mutant) revert(ctx context.Context, dir string) error { return m.git(ctx, dir, "--reverse") }
 
-// check returns an error if the patch does not apply to a work tree, which it
-// does not change.
-func (m mutant) check(ctx context.Context, dir string) error { return m.git(ctx, dir, "--check") }
+// check returns an error if the patch lacks its explanation or does not apply to a work tree, which
+// it does not change.
+func (m mutant) check(ctx context.Context, dir string) error {
+	if !strings.Contains(m.header(), "\n") {
+		return fmt.Errorf("%s: want the bug in one line, and then what it breaks", m.name)
+	}
+	return m.git(ctx, dir, "--check")
+}
 
 func (m mutant) git(ctx context.Context, dir string, args ...string) error {
-	cmd := exec.CommandContext(ctx, "git", append(append([]string{"apply"}, args...), m.path)...)
+	cmd := exec.CommandContext(ctx, "git", append(append([]string{"apply", "--unidiff-zero"}, args...), m.path)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", m.name, err, out)
