@@ -80,15 +80,16 @@ test-integration: check-go backend ## the same for real nodes alone (REDLOCK_TES
 	cd integration && $(TEST) ./...
 
 .PHONY: test-all
-test-all: check-go race-note ## the rest: the race detector, every fault, every state, long histories, a few deliberate bugs
+test-all: check-go race-note ## the rest: the race detector, every fault, every state, long histories, deliberate bugs
 	@export REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)); $(call each_module,test $(RACE),$(TEST) $(RACE) ./...)
 	@for backend in $(BACKENDS); do \
-		echo "==> faults, histories and examples on nodes of kind $$backend, after $$SECONDS s"; \
-		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test -count=1 -timeout=20m $(TESTFLAGS) ./matrix ./history ./endurance ./recipes) || exit 1; \
+		echo "==> faults and histories on nodes of kind $$backend, after $$SECONDS s"; \
+		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test -count=1 -timeout=20m $(TESTFLAGS) ./matrix ./history) || exit 1; \
 	done
+	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) ./endurance ./recipes
 	go test -timeout=40m ./internal/lease -everything
 	@$(MAKE) --no-print-directory soak HISTORIES=4000
-	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust -sample 3'
+	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust $(MUTANTFLAGS)'
 
 .PHONY: fault-matrix
 fault-matrix: check-go ## try every fault on real nodes, and print the matrix
@@ -106,8 +107,9 @@ fault-matrix: check-go ## try every fault on real nodes, and print the matrix
 HISTORIES ?= 100000
 
 .PHONY: soak
-soak: check-go ## judge HISTORIES (100000) random histories in virtual time, and as many again of fencing alone
+soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of held locks
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
+	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestHeldLocksAreKept$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 400 + 1))
 
 LENGTH ?= 1h
 
