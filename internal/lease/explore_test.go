@@ -57,6 +57,8 @@ type config struct {
 	resends    bool // commands come back with NOSCRIPT and are sent again
 	slow       bool // replies can be late: nobody waits for them any more, and they come all the same
 	refuses    bool // a node can be out of reach: then commands are answered at once, before older ones
+	strays     bool // the address of node 0 leads to the server of node 1, and back, at any time
+	succeeds   bool // once, node 1 gets a new server: with the keys, or without them and with the guard
 
 	// Controls drop an assumption, or a check of the nodes. The explorer must find
 	// what is expected.
@@ -66,6 +68,7 @@ type config struct {
 	behind    bool // the clock of a node that has lost its fencing counter is behind it
 	blind     Op   // the nodes do this without comparing the token
 	apart     bool // the first client has a list of one node
+	nameless  bool // servers do not identify themselves
 }
 
 const others = 3 // the owner of keys that are not of a client that is explored
@@ -78,6 +81,7 @@ type msg struct {
 	until  int8 // At+TTL, from now; a check counts with the TTL of the lock
 	check  bool
 	ttl    int8
+	server uint8 // that executed it
 }
 
 // link is the connection of one client to one node, in order.
@@ -86,8 +90,10 @@ type link struct {
 	late [2]msg // from a connection that was lost
 }
 
-// site is one node.
+// site is one node: an address, and the server to which it should lead.
 type site struct {
+	server    uint8 // the index plus one, and maxNodes more for a successor; 0 where servers never change
+	astray    bool  // the address leads to the server of the next node
 	owner     uint8 // 0: the key is free
 	left      int8  // of the key, at most, by its owner's clock
 	counter   uint8
@@ -198,6 +204,7 @@ func (x *explorer) run(s *site, c int, m *msg) {
 	if x.shared {
 		me = 1
 	}
+	m.server = s.server
 	mine := s.owner == me || m.op == x.blind
 	draw := func() {
 		if x.fencing {
@@ -207,7 +214,7 @@ func (x *explorer) run(s *site, c int, m *msg) {
 	}
 	switch {
 	case (m.op == Acquire || m.op == Refill) && s.abstains != 0 && !x.unguarded:
-		m.result = Unsent
+		m.result, m.server = Unsent, 0
 	case sets(m.op) && s.owner != 0 && !mine:
 		m.result = Taken
 	case sets(m.op):
@@ -276,7 +283,8 @@ func (x *explorer) check(w *world) string {
 			if s.denied[c] {
 				denied++
 			}
-			if s.owner == uint8(c+1) && s.left-2*x.drift >= left {
+			guards := s.abstains == uint8(c+1) && s.abstained-2*x.drift >= left
+			if guards || s.owner == uint8(c+1) && s.left-2*x.drift >= left {
 				keep++
 			}
 			if l.Resuming || w.ghost[c].heir || x.safety || !l.Clean(n) {
@@ -300,6 +308,25 @@ func (x *explorer) check(w *world) string {
 		}
 		if left > 0 && keep < l.quorum() && !x.forgets && !x.breaks {
 			return "no quorum keeps the keys for the validity"
+		}
+	}
+	return ""
+}
+
+// checkServers checks that each promise and vote is credited to the server that gave it. Otherwise
+// that server could count once more, through another address.
+func (x *explorer) checkServers(w *world, c int) string {
+	l := &w.lease[c]
+	for _, n := range l.nodes() {
+		if n.Server == 0 {
+			continue
+		}
+		switch s := &w.site[(n.Server-1)%maxNodes]; {
+		case uint64(s.server) != n.Server: // It has been replaced.
+		case n.Until > now && (s.owner != uint8(c+1) || s.left-2*x.drift < int8(n.Until-now)):
+			return "a server is credited with a promise that it has not made"
+		case n.Voted && uint64(s.counter) < l.Number:
+			return "a server is credited with a vote that it has not cast"
 		}
 	}
 	return ""
@@ -366,7 +393,7 @@ func (x *explorer) settle(w *world) {
 			case l.Phase == Ended && x.safety:
 				*node = Node{}
 			case l.Phase == Ended:
-				*node = Node{Keys: node.Keys, Server: node.Server}
+				*node = Node{Keys: node.Keys}
 			}
 			s.denied[c] = s.denied[c] && l.Phase != Ended
 			past(&node.Until, 0)
@@ -383,6 +410,9 @@ func (x *explorer) settle(w *world) {
 					break
 				}
 				busy = true
+				if l.Phase == Ended {
+					m.server = 0
+				}
 				if l.Phase == Ended || m.op == Release || m.op == Confirm {
 					m.until = 0
 					if m.result != 0 {
@@ -446,7 +476,7 @@ func (x *explorer) printAs(w *world, a, b int) uint64 {
 		listed [2]bool
 		site   site
 	}
-	sum := uint64(0)
+	sum := uint64(len(w.bad)) // A forbidden step may lead to a state that is known already.
 	for n := range x.nodes {
 		col := column{
 			[2]Node{w.lease[a].Nodes[n], w.lease[b].Nodes[n]},
@@ -497,11 +527,15 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 		*w = *from
 		do(w)
 		for c := range w.lease {
+			if bad := x.checkServers(w, c); bad != "" { // before settle forgets the votes
+				w.bad = bad
+			}
 			if w.lease[c].Phase == Held && from.lease[c].Phase != Held {
 				if w.valid(c) == 0 {
 					w.bad = "a lock is handed out that has expired"
 				}
-				if x.fencing && w.raised(uint8(w.lease[c].Number)) < x.nodes/2+1 {
+				// The control with a slow clock goes on until a later holder does get such a number.
+				if x.fencing && !x.behind && w.raised(uint8(w.lease[c].Number)) < x.nodes/2+1 {
 					w.bad = "a later holder could get a number that is not larger"
 				}
 				if x.fencing {
@@ -549,6 +583,16 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 				step("restarts, with the key as it was before it was renewed", 0, n, func(w *world) { x.restart(&w.site[n], true) })
 			}
 		}
+	}
+	if x.strays {
+		step("reaches the server of node 1, or its own again", 0, 0, func(w *world) { w.site[0].astray = !w.site[0].astray })
+	}
+	if x.succeeds && from.site[1].server <= maxNodes {
+		step("reaches a successor with the keys", 0, 1, func(w *world) { w.site[1].server += maxNodes })
+		step("reaches a successor without the keys", 0, 1, func(w *world) {
+			w.site[1].server += maxNodes
+			x.forget(&w.site[1], false)
+		})
 	}
 	for c := range 2 {
 		if c == 1 && x.alone {
@@ -651,20 +695,26 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 	}
 }
 
+// forget makes a server lose its data or, with older, only the last renewal.
+func (x *explorer) forget(s *site, older bool) {
+	if !x.unguarded {
+		s.abstains, s.abstained = s.owner, s.left
+	}
+	if older {
+		s.left--
+		return
+	}
+	if s.counter != 0 && !x.behind {
+		s.clock = s.counter + 1
+	}
+	s.owner, s.left, s.counter = 0, 0, 0
+}
+
 // restart ends the process of a node, and all its connections. What the node has
 // on disk may be older than the last renewal.
 func (x *explorer) restart(s *site, older bool) {
-	if x.forgets && !x.unguarded {
-		s.abstains, s.abstained = s.owner, s.left
-	}
-	switch {
-	case older:
-		s.left--
-	case x.forgets:
-		if s.counter != 0 && !x.behind {
-			s.clock = s.counter + 1
-		}
-		s.owner, s.left, s.counter = 0, 0, 0
+	if x.forgets {
+		x.forget(s, older)
 	}
 	for c := range s.link {
 		if x.restarts {
@@ -707,17 +757,36 @@ func (x *explorer) overtake(w *world, c, n, i int) {
 func (x *explorer) hear(w *world, c, n int) {
 	m := w.site[n].link[c].pop()
 	if m.result <= Taken && m.op != Confirm && m.op != Release {
-		w.site[n].denied[c] = m.result != Done
+		by := n
+		if m.server != 0 {
+			by = int(m.server-1) % maxNodes
+		}
+		w.site[by].denied[c] = m.result != Done
 	}
 	cmd := Command{Op: m.op, At: now + time.Duration(m.until-m.ttl), TTL: time.Duration(m.ttl)}
 	if m.check {
 		cmd.At -= time.Duration(x.ttl)
 	}
 	reply := Reply{Result: m.result}
+	if m.result <= Failed && !x.nameless {
+		reply.Server = uint64(m.server)
+	}
 	if x.fencing && m.result == Done && (m.op == Acquire || m.op == Resume) {
 		reply.Number = uint64(m.number)
 	}
+	before := w.valid(c)
 	x.post(w, c, w.lease[c].Answer(now, n, cmd, reply))
+	if m.check && m.result == Done && w.valid(c) < before {
+		w.bad = "a check that finds the keys shortens the lock"
+	}
+}
+
+// reached returns the site whose server executes the commands to a node.
+func (w *world) reached(n int) *site {
+	if w.site[n].astray {
+		n++
+	}
+	return &w.site[n]
 }
 
 // raised returns how many nodes give larger numbers from now on.
@@ -786,11 +855,11 @@ func (l *link) lose(sent int, late bool) {
 func (x *explorer) execute(from *world, c, n int, which func(*site) *msg, what string, step func(string, int, int, func(*world))) {
 	do := func(expired, taken, failed bool) func(*world) {
 		return func(w *world) {
-			s := &w.site[n]
+			s := w.reached(n)
 			if expired {
 				s.owner, s.left = 0, 0
 			}
-			m := which(s)
+			m := which(&w.site[n])
 			if taken {
 				s.owner = others
 			}
@@ -801,12 +870,12 @@ func (x *explorer) execute(from *world, c, n int, which func(*site) *msg, what s
 			if failed {
 				m.result = Failed
 			}
-			if m == &s.link[c].late[0] {
-				s.link[c].late = [2]msg{s.link[c].late[1]}
+			if k := &w.site[n].link[c]; m == &k.late[0] {
+				k.late = [2]msg{k.late[1]}
 			}
 		}
 	}
-	s := &from.site[n]
+	s := from.reached(n)
 	expires := s.owner != 0 && (s.left <= 2*x.drift || x.untimed)
 	step(what, c, n, do(false, false, false))
 	if expires {
@@ -814,7 +883,7 @@ func (x *explorer) execute(from *world, c, n int, which func(*site) *msg, what s
 	}
 	if op := which(&from.site[n]).op; x.ahead && (op == Acquire || op == Resume) {
 		step("draws a number from a clock that is ahead:", c, n, func(w *world) {
-			clock := &w.site[n].clock
+			clock := &w.reached(n).clock
 			usual := *clock
 			*clock = usual + 2
 			do(false, false, false)(w)
@@ -861,6 +930,9 @@ func (x *explorer) explore(most int, breadth bool) (states, held int, bad string
 		if x.shared { // it was held before, under the number 1
 			start.site[n] = site{owner: 1, left: x.ttl, counter: 1}
 			start.last, start.given = 1, 1<<1
+		}
+		if x.strays || x.succeeds {
+			start.site[n].server = uint8(n + 1)
 		}
 	}
 	x.settle(&start)
@@ -956,6 +1028,13 @@ var configs = []config{
 	{name: "one-fence-forget", large: true, about: "nodes lose their counters, with the guard", ttl: 2, alone: true, fencing: true, forgets: true, tries: 1},
 	{name: "one-single", about: "a single node", nodes: 1, ttl: 2, alone: true, renews: true, errors: true},
 	{name: "one-five", about: "five nodes, renewals and refills", nodes: 5, ttl: 2, alone: true, renews: true},
+	{name: "one-successor", about: "a node gets a new server; checks", nodes: 2, ttl: 2, alone: true, succeeds: true, renews: true, checks: true},
+	{name: "one-successor-refill", large: true, about: "and refills, on three nodes", ttl: 2, alone: true, succeeds: true, renews: true, checks: true},
+	{name: "one-successor-fence", large: true, about: "fencing numbers", ttl: 1, alone: true, succeeds: true, fencing: true, tries: 1, safety: true},
+	{name: "one-stray", about: "two addresses lead to one server", ttl: 2, alone: true, strays: true, safety: true},
+	{name: "one-stray-renew", about: "and renewals, checks and refills", ttl: 2, alone: true, strays: true, renews: true, checks: true, safety: true},
+	{name: "one-stray-deep", large: true, about: "renewals overlap, and overtake the acquisition", ttl: 2, alone: true, strays: true, renews: true, deep: 1, waits: true, safety: true},
+	{name: "one-stray-fence", large: true, about: "fencing numbers", ttl: 1, alone: true, strays: true, fencing: true, tries: 1, safety: true},
 	{name: "two", about: "acquire, cancel, release", ttl: 2},
 	{name: "two-resume", about: "two resume one lock at once; no clocks; 2 attempts", ttl: 1, fencing: true, untimed: true, shared: true, tries: 2, safety: true},
 	{name: "two-drift", large: true, about: "clocks differ by the drift", ttl: 3, drift: 1},
@@ -975,6 +1054,9 @@ var configs = []config{
 	{name: "control: blind acquire", about: "nodes set keys that others hold", ttl: 2, safety: true, blind: Acquire, expect: "no quorum keeps the keys for the validity"},
 	{name: "control: blind renew", about: "nodes renew the keys of others", ttl: 2, renews: true, safety: true, blind: Renew, expect: "no quorum keeps the keys for the validity"},
 	{name: "control: blind release", about: "nodes delete the keys of others", ttl: 2, safety: true, blind: Release, expect: "no quorum keeps the keys for the validity"},
+	{name: "control: unguarded successor", about: "a new server lacks the keys, without the guard", ttl: 2, alone: true, succeeds: true, unguarded: true, expect: "no quorum keeps the keys for the validity"},
+	{name: "control: nameless stray", about: "a server with two addresses does not identify itself", ttl: 2, alone: true, strays: true, nameless: true, safety: true, expect: "no quorum keeps the keys for the validity"},
+	{name: "control: stray and successor", about: "a server with two addresses changes its identity between their replies", ttl: 2, alone: true, strays: true, succeeds: true, safety: true, expect: "no quorum keeps the keys for the validity"},
 	{name: "control: fast node", about: "clocks differ by more than the drift", ttl: 3, drift: 0, fast: 1, safety: true, expect: "no quorum keeps the keys for the validity"},
 }
 
