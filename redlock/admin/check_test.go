@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,11 +30,29 @@ func checked(t *testing.T, l client, node string) map[string]admin.Finding {
 		assert.NotEmpty(t, f.Node, f.What)
 		assert.NotEmpty(t, f.Seen, f.What)
 		assert.Equal(t, f.Level != admin.LevelOK, f.Endangers != "" && f.Fix != "", f.What)
+		assert.Contains(t, kindsFor(f), f.Kind, f.String())
 		if f.Node == node && f.Level != admin.LevelOK {
 			wrong[f.What] = f
 		}
 	}
 	return wrong
+}
+
+// kindsFor returns the kinds that agree with what a finding tells people.
+func kindsFor(f admin.Finding) []admin.FindingKind {
+	switch {
+	case f.Level == admin.LevelOK:
+		return []admin.FindingKind{admin.FindingReachable}
+	case f.What == "reach":
+		return []admin.FindingKind{admin.FindingUnreachable}
+	case f.What == "duplicate":
+		return []admin.FindingKind{admin.FindingUnsafe, admin.FindingNoVote}
+	case strings.HasPrefix(f.Endangers, "exclusion"):
+		return []admin.FindingKind{admin.FindingUnsafe}
+	case strings.HasPrefix(f.Endangers, "availability") && f.What != "round-trip":
+		return []admin.FindingKind{admin.FindingNoGrants}
+	}
+	return []admin.FindingKind{admin.FindingDegraded}
 }
 
 // levels are the levels of findings.
@@ -178,6 +197,7 @@ func TestCheckFindsOneServerUnderTwoAddresses(t *testing.T) {
 			found := checked(t, l, c.Addrs()[this])
 			assert.Equal(t, admin.LevelError, found["duplicate"].Level)
 			assert.Contains(t, found["duplicate"].Seen, c.Addrs()[other])
+			assert.Equal(t, this > other, found["duplicate"].Kind == admin.FindingNoVote, "the first address keeps the vote")
 			for _, blameless := range []string{"scripts", "fencing"} {
 				assert.NotContains(t, found, blameless)
 			}

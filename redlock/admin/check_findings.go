@@ -1,0 +1,144 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+const (
+	endsExclusion = "exclusion: two clients can hold a lock at once"
+	endsAvailable = "availability: the node grants no locks"
+	operations    = "https://github.com/redquorum/go-redlock/blob/main/docs/operations.md"
+	allow         = "see " + operations + "#setting-up-nodes for the rights that this user needs"
+)
+
+func (n *server) findings() (found []Finding) {
+	add := func(level Level, kind FindingKind, what, seen, endangers, fix string) {
+		found = append(found, Finding{
+			Level: level, Kind: kind, Node: n.pool.Name(), What: what,
+			Seen: strings.Join(strings.Fields(seen), " "), Endangers: endangers, Fix: fix,
+		})
+	}
+	if err := n.failed["reach"]; err != nil {
+		add(LevelError, FindingUnreachable, "reach", err.Error(), "availability: fewer other nodes may fail",
+			"check that the node runs, then its address, password, TLS and firewall")
+		return found // nothing else is known
+	}
+	// INFO shows a negative uptime after the server's clock was set back.
+	const century = 100 * 365 * 24 * 60 * 60
+	uptime := time.Duration(min(max(n.number("uptime_in_seconds"), 0), century)) * time.Second
+	seen := fmt.Sprintf("replies within %v", n.roundTrip.Round(time.Microsecond))
+	if version := n.info["valkey_version"]; version != "" {
+		seen += fmt.Sprintf(", Valkey %s, running for %v", version, uptime)
+	} else if version := n.info["redis_version"]; version != "" {
+		seen += fmt.Sprintf(", Redis %s, running for %v", version, uptime)
+	}
+	add(LevelOK, FindingReachable, "reach", seen, "", "")
+	if cmp.Or(n.info["redis_mode"], n.info["server_mode"]) == "sentinel" {
+		add(LevelError, FindingNoGrants, "role", "a Sentinel", endsAvailable, "list its master instead")
+		return found // Everything else is a consequence.
+	}
+	if n.roundTrip > n.locker.Node.Timeout/6 {
+		add(LevelWarning, FindingDegraded, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Node.Timeout),
+			"availability: on a bad day the replies come too late", "raise WithNodeTimeout, or use nodes that are closer")
+	}
+	if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout: connecting takes several round trips")
+	} else if err != nil && !n.quarantined() {
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "see "+operations+"#what-check-finds: a right, memory or replicas are missing")
+	} else { // otherwise these may be its consequences
+		if err := n.failed["fencing"]; err != nil && !n.quarantined() {
+			add(LevelWarning, FindingDegraded, "fencing", err.Error(), "locks with WithFencing: the node does not grant them", allow)
+		}
+		if err := n.failed["channels"]; err != nil {
+			add(LevelWarning, FindingDegraded, "channels", err.Error(), "speed: waiters poll, because they are not notified of releases", allow)
+		}
+		if err := n.failed["listing"]; err != nil {
+			add(LevelInfo, FindingDegraded, "listing", err.Error(), "List and Watch: they cannot see the locks of this node", allow)
+		}
+	}
+	if off := n.clockOff; off > time.Second+n.roundTrip {
+		add(LevelWarning, FindingUnsafe, "clock", fmt.Sprintf("off by %v from most other nodes", off),
+			endsExclusion+" when the clock is set forward, because keys expire by it; also the order of fencing numbers, after a node has lost its counters",
+			"run an NTP client on the node, and let it slew the clock, not step it")
+	}
+	if n.rateOff > 0.01 {
+		add(LevelWarning, FindingUnsafe, "clock", fmt.Sprintf("its rate differs from that of this machine's clock by %.1f %% or more", 100*n.rateOff),
+			endsExclusion+" if rates differ by more than WithDriftFactor",
+			"limit how fast NTP slews clocks (maxslewrate of chronyd), on nodes and clients")
+	}
+	if err := n.failed["info"]; err != nil {
+		add(LevelInfo, FindingDegraded, "info", err.Error(), "nothing by itself, but Check cannot see role, eviction, persistence and more", allow)
+		return found // the rest depends on it
+	}
+
+	switch {
+	case n.info["role"] != "master":
+		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
+	case n.info["cluster_enabled"] == "1":
+		add(LevelError, FindingNoGrants, "role", "a node of a Redis Cluster", endsAvailable, "use independent servers, with cluster-enabled no")
+	case n.number("connected_slaves") > 0:
+		add(LevelWarning, FindingUnsafe, "role", "a master with replicas", endsExclusion+" if a replica that lags behind becomes the master",
+			"remove the replicas, or make sure that nothing can promote them")
+	}
+	if len(n.duplicates) > 0 {
+		kind := FindingUnsafe
+		if n.repeated {
+			kind = FindingNoVote
+		}
+		add(LevelError, kind, "duplicate", "the same server as "+strings.Join(n.duplicates, ", "),
+			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
+	}
+	if policy := n.info["maxmemory_policy"]; policy != "noeviction" && n.number("maxmemory") > 0 {
+		add(LevelError, FindingUnsafe, "eviction", policy+" with maxmemory "+n.info["maxmemory"], endsExclusion+" when a key is evicted",
+			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
+	}
+	if n.quarantined() {
+		level, endangers := LevelWarning, "availability: fewer other nodes may fail until then"
+		if n.outage {
+			level, endangers = LevelError, "availability: too few nodes grant locks"
+		}
+		add(level, FindingNoGrants, "uptime", fmt.Sprintf("grants no locks yet, because it restarted, or the address leads to another server (running for %v, restart guard %v)",
+			uptime, n.locker.Node.RestartGuard), endangers, "wait, and restart nodes one at a time")
+	}
+	if n.locker.Node.RestartGuard > 0 {
+		return found // it covers what a restart forgets
+	}
+	if uptime < max(n.locker.Lock.TTL, time.Minute) {
+		add(LevelWarning, FindingUnsafe, "uptime", fmt.Sprintf("restarted %v ago", uptime), endsExclusion+" if the node has forgotten one",
+			"use WithRestartGuard in every client, and restart nodes one at a time")
+	}
+	if seen := n.forgets(); seen != "" {
+		add(LevelWarning, FindingUnsafe, "persistence", seen, endsExclusion+" after a restart of this node",
+			"use WithRestartGuard in every client; or CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
+				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data")
+	}
+	return found
+}
+
+func (n *server) number(field string) int64 {
+	number, _ := n.info.Int(field)
+	return number
+}
+
+// forgets returns why the node may forget locks when it restarts.
+func (n *server) forgets() string {
+	sync, skip := n.info["appendfsync"], n.info["no-appendfsync-on-rewrite"]
+	switch {
+	case n.info["aof_enabled"] != "1":
+		return "no append-only file: a restart forgets locks"
+	case sync != "always":
+		return "appendfsync " + cmp.Or(sync, "cannot be read") + ": a crash forgets the latest locks"
+	case skip != "no":
+		return "no-appendfsync-on-rewrite " + cmp.Or(skip, "cannot be read") + ": a crash during a save forgets the latest locks"
+	case n.info["aof_rewrite_in_progress"] == "1", n.info["aof_rewrite_scheduled"] == "1", n.info["aof_last_bgrewrite_status"] == "err":
+		// INFO does not tell the first rewrite from the others.
+		return "the append-only file is being rewritten, or that failed: during the first rewrite, a crash forgets all locks"
+	}
+	return ""
+}

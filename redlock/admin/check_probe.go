@@ -1,0 +1,146 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// server is what Check knows of a server.
+type server struct {
+	pool   *pool.Pool
+	locker *node.Set
+
+	failed     map[string]error // why it does not do something, by the word of the finding
+	roundTrip  time.Duration    // the shortest
+	info       info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
+	clock      time.Duration    // the node's time when ours was 0; 0 if unknown
+	clockOff   time.Duration    // how far its clock is from those of most nodes
+	rateOff    float64          // by how much its clock's rate differs from ours, at the least
+	duplicates []string         // other addresses of this server
+	repeated   bool             // one of them comes earlier in the list
+	outage     bool             // so many nodes are in quarantine that nobody can acquire a lock
+}
+
+// try uses the scripts on every node, by itself.
+func (a *Admin) try(ctx context.Context, nodes []*server, name string) error {
+	const ttl = 2 * time.Second
+	keys, value := []string{a.locker.KeyPrefix + name}, token.New(a.locker.Lock.Owner)
+	fencing := scripts.Fencing{Least: 1, TTL: ttl}
+	for _, step := range []struct {
+		what string
+		call *scripts.Call
+	}{
+		{"scripts", scripts.Acquire(keys, value, ttl, scripts.Fencing{})},
+		{"scripts", scripts.Renew(keys, value, 2*ttl, scripts.Fencing{})}, // or there may be nothing to do
+		{"channels", scripts.Join(keys[0], name, 0, ttl, false)},
+		{"channels", scripts.Leave(keys[0], name, ttl)},
+		{"fencing", scripts.Acquire(keys, value, ttl, fencing)},
+		{"scripts", scripts.Release(keys, value, 0)},
+		{"listing", scripts.Scan(scripts.FirstPage, name, 1)},
+	} {
+		failed, err := a.ask(ctx, all(step.call), func(int, any) error { return nil }, "check", name)
+		if failed == nil {
+			return err
+		}
+		for i, err := range failed {
+			nodes[i].failed[step.what] = cmp.Or(nodes[i].failed[step.what], err)
+		}
+	}
+	return nil
+}
+
+// examine reads what the node says of itself.
+func (n *server) examine(ctx context.Context, channel string) {
+	// Old servers take one setting at a time, and a pattern could return passwords.
+	replies, err := n.pool.Ask(ctx, "TIME", "INFO", "CONFIG GET appendfsync", "CONFIG GET no-appendfsync-on-rewrite",
+		"PUBLISH "+channel+" check", "PUBSUB NUMSUB "+channel, "SUBSCRIBE "+channel)
+	if err == nil && replies[0].Err != nil && strings.HasPrefix(replies[0].Err.Error(), "NOAUTH") {
+		err = replies[0].Err
+	}
+	if err != nil {
+		n.failed["reach"] = err
+		return
+	}
+	n.roundTrip = n.locker.Node.Timeout
+	for _, r := range replies {
+		n.roundTrip = min(n.roundTrip, r.Received-r.Sent)
+	}
+	n.clock = clockOf(replies[0])
+	n.compareRate(ctx, replies[0])
+	text, err := redis.String(replies[1].Value, replies[1].Err)
+	n.info = info.Parse(text)
+	for _, r := range replies[2:4] {
+		setting, _ := redis.StringMap(r.Value, r.Err) // missing if this user may not read it
+		maps.Copy(n.info, setting)
+	}
+	n.failed["info"], n.failed["channels"] = err, cmp.Or(n.failed["channels"], replies[4].Err, replies[5].Err, replies[6].Err)
+}
+
+// clockOf returns a node's time when ours was 0; 0 if TIME shows no time.
+func clockOf(reply pool.Reply) time.Duration {
+	const latest = 1 << 32 // a larger one would overflow a duration
+	now, err := redis.Int64s(reply.Value, reply.Err)
+	if err != nil || len(now) != 2 || now[0] <= 0 || now[0] > latest {
+		return 0
+	}
+	return time.Duration(now[0])*time.Second + time.Duration(now[1])*time.Microsecond - (reply.Sent+reply.Received)/2
+}
+
+// compareRate reads the node's clock once more, half a second after the first time.
+func (n *server) compareRate(ctx context.Context, first pool.Reply) {
+	select {
+	case <-time.After(500 * time.Millisecond):
+	case <-ctx.Done():
+		return
+	}
+	again, err := n.pool.Ask(ctx, "TIME")
+	if err != nil || n.clock == 0 || clockOf(again[0]) == 0 {
+		return
+	}
+	second := again[0]
+	moved := (clockOf(second) - n.clock).Abs() - (first.Received-first.Sent+second.Received-second.Sent)/2
+	n.rateOff = float64(max(0, moved)) / float64(second.Received-first.Sent)
+}
+
+// compare finds clocks that differ, servers with several addresses, and outages after restarts.
+func compare(nodes []*server) {
+	var clocks []time.Duration
+	restarted := 0
+	for i, n := range nodes {
+		if n.clock != 0 {
+			clocks = append(clocks, n.clock)
+		}
+		if n.quarantined() {
+			restarted++
+		}
+		for j, other := range nodes {
+			if id := n.info["run_id"]; n != other && strings.Trim(id, "0") != "" && id == other.info["run_id"] {
+				n.duplicates = append(n.duplicates, other.pool.Name())
+				n.repeated = n.repeated || j < i
+			}
+		}
+	}
+	slices.Sort(clocks)
+	for _, n := range nodes {
+		if n.clock != 0 { // of two clocks, either may be wrong
+			n.clockOff = max((n.clock - clocks[len(clocks)/2]).Abs(), (n.clock - clocks[(len(clocks)-1)/2]).Abs())
+		}
+		n.outage = restarted > len(nodes)-lease.Quorum(len(nodes))
+	}
+}
+
+func (n *server) quarantined() bool { return errors.Is(n.failed["scripts"], pool.ErrRestarted) }

@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"fmt"
+)
+
+// Level says how important a finding is.
+type Level uint8
+
+// The levels.
+const (
+	LevelOK      Level = iota // in order
+	LevelInfo                 // good to know: something is missing, or Check could not see it
+	LevelWarning              // a problem as soon as something else fails
+	LevelError                // a problem now: locks cannot be acquired, or exclusion is in danger
+)
+
+func (l Level) String() string {
+	return [...]string{"ok", "info", "warning", "error"}[min(l, LevelError)]
+}
+
+// MarshalText encodes the level as its name.
+func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// FindingKind says what a finding means for locks, whichever check produced it.
+type FindingKind string
+
+// The kinds of findings. The first finding about each node is FindingReachable or FindingUnreachable.
+const (
+	FindingReachable   FindingKind = "reachable"   // the node replies
+	FindingUnreachable FindingKind = "unreachable" // the node does not reply, or rejects the connection
+	FindingNoGrants    FindingKind = "no-grants"   // the node replies, but grants no locks
+	FindingNoVote      FindingKind = "no-vote"     // an earlier address leads to the same server, which has one vote
+	FindingUnsafe      FindingKind = "unsafe"      // exclusion is in danger
+	FindingDegraded    FindingKind = "degraded"    // the node is slow, or a feature is unavailable
+)
+
+// Finding is what Check found out about a node.
+type Finding struct {
+	Level Level  // how bad it is
+	Node  string // its address, without secrets
+	// What names the check: a short word that stays the same, for programs. The words are listed at [Admin.Check].
+	What string
+	Seen string // what was found, in one line
+	// What it endangers, and how to fix it. Empty at LevelOK.
+	Endangers, Fix string
+	// Kind tells programs what Endangers tells people. It is not part of the JSON encoding.
+	Kind FindingKind `json:"-"`
+}
+
+// String returns one line.
+func (f Finding) String() string {
+	text := fmt.Sprintf("%s: %v: %s: %s", f.Node, f.Level, f.What, f.Seen)
+	if f.Level == LevelOK {
+		return text
+	}
+	return fmt.Sprintf("%s; endangers %s; to fix it, %s", text, f.Endangers, f.Fix)
+}
+
+// Report is everything that [Admin.Check] found.
+type Report struct {
+	Findings []Finding // node by node, in the order of the addresses
+}
+
+// Worst returns the highest level among the findings.
+func (r *Report) Worst() Level {
+	worst := LevelOK
+	for i := range r.Findings {
+		worst = max(worst, r.Findings[i].Level)
+	}
+	return worst
+}
