@@ -3,7 +3,6 @@ package exporter
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +16,7 @@ type Board struct {
 	changes  map[string]map[admin.NoticeKind]int // by label
 	events   []admin.Notice                      // the latest last
 	outage   error                               // why the locks are not known
-	nodes    [][]string                          // as the page shows them
+	nodes    []nodeRow                           // in the order of the addresses
 	findings []admin.Finding                     // those that are not in order, the worst first
 }
 
@@ -31,7 +30,6 @@ type lock struct {
 const (
 	maxEvents = 1000
 	maxLabels = 100
-	stateDown = "down"
 )
 
 // NewBoard returns a Board that knows nothing yet.
@@ -85,39 +83,27 @@ func (b *Board) Examine(report *admin.Report) {
 	defer b.mu.Unlock()
 	b.nodes, b.findings = nil, nil
 	for _, f := range report.Findings {
-		if f.What == "reach" { // the first about each node
-			b.nodes = append(b.nodes, []string{"ok", f.Node, "up"})
+		switch f.Kind {
+		case admin.FindingReachable:
+			b.nodes = append(b.nodes, nodeRow{addr: f.Node, state: stateUp})
+		case admin.FindingUnreachable:
+			b.nodes = append(b.nodes, nodeRow{addr: f.Node, state: stateDown})
+		case admin.FindingNoGrants, admin.FindingNoVote:
+			b.nodes[len(b.nodes)-1].state = stateNoGrants
+		case admin.FindingUnsafe, admin.FindingDegraded: // The node still votes.
 		}
-		if f.Level == admin.LevelOK {
-			continue
-		}
-		b.findings = append(b.findings, f)
-		if f.What == "reach" {
-			b.nodes[len(b.nodes)-1] = []string{"error", f.Node, stateDown}
-		} else if endsVotes(f) || b.repeats(f) {
-			b.nodes[len(b.nodes)-1] = []string{"error", f.Node, "grants no locks"}
+		if f.Level != admin.LevelOK {
+			b.findings = append(b.findings, f)
 		}
 	}
 	slices.SortStableFunc(b.findings, func(x, y admin.Finding) int { return int(y.Level) - int(x.Level) })
-}
-
-// endsVotes reports whether the node grants no locks.
-func endsVotes(f admin.Finding) bool {
-	return strings.HasPrefix(f.Endangers, "availability") && f.What != "round-trip"
-}
-
-// repeats reports whether the finding is that an earlier address leads to the same server, which has one vote.
-func (b *Board) repeats(f admin.Finding) bool {
-	return f.What == "duplicate" && slices.ContainsFunc(b.nodes[:len(b.nodes)-1], func(n []string) bool {
-		return strings.Contains(f.Seen+",", " "+n[1]+",")
-	})
 }
 
 // able returns how many nodes grant locks, and how many of them can fail before no lock
 // can be acquired.
 func (b *Board) able() (able, margin int) {
 	for _, n := range b.nodes {
-		if n[0] == "ok" {
+		if n.state == stateUp {
 			able++
 		}
 	}

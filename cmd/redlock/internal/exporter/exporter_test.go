@@ -44,7 +44,7 @@ func held(kind admin.NoticeKind, name, owner string, nodes int) admin.Notice {
 func report(third ...admin.Finding) *admin.Report {
 	r := &admin.Report{}
 	for _, addr := range []string{"redis1:6379", "redis2:6379"} {
-		r.Findings = append(r.Findings, admin.Finding{Node: addr, What: "reach"})
+		r.Findings = append(r.Findings, admin.Finding{Node: addr, What: "reach", Kind: admin.FindingReachable})
 	}
 	for _, f := range third {
 		f.Node = "redis3:6379"
@@ -54,9 +54,9 @@ func report(third ...admin.Finding) *admin.Report {
 }
 
 var (
-	reached = admin.Finding{What: "reach"}
-	evicts  = admin.Finding{What: "eviction", Level: admin.LevelError, Endangers: "exclusion"}
-	down    = admin.Finding{What: "reach", Level: admin.LevelError, Seen: "connection refused", Endangers: "availability", Fix: "start it"}
+	reached = admin.Finding{What: "reach", Kind: admin.FindingReachable}
+	evicts  = admin.Finding{What: "eviction", Level: admin.LevelError, Endangers: "exclusion", Kind: admin.FindingUnsafe}
+	down    = admin.Finding{What: "reach", Kind: admin.FindingUnreachable, Level: admin.LevelError, Seen: "connection refused", Endangers: "availability", Fix: "start it"}
 )
 
 // Names are bytes that anybody may choose.
@@ -114,16 +114,16 @@ func TestLocksThatCannotBeSeenHaveNoMetrics(t *testing.T) {
 	b.Take(held(admin.NoticeAcquired, "job", "db1", 5))
 	b.Take(admin.Notice{Kind: admin.NoticeNoQuorum, Err: redlock.ErrNoQuorum})
 	assert.NotContains(t, b.Metrics(), "redlock_locks_held{")
-	assert.Contains(t, fmt.Sprint(b.View("", "")["verdict"]), "The locks below are old")
+	assert.Contains(t, fmt.Sprint(tables(t, b.View("", ""))["verdict"]), "The locks below are old")
 	b.Take(admin.Notice{Kind: admin.NoticeQuorum})
 	assert.Contains(t, b.Metrics(), "redlock_locks_held{")
-	assert.NotContains(t, fmt.Sprint(b.View("", "")["verdict"]), "old")
+	assert.NotContains(t, fmt.Sprint(tables(t, b.View("", ""))["verdict"]), "old")
 }
 
 func TestTheVerdictSaysWhetherLocksCanBeAcquired(t *testing.T) {
-	slow := admin.Finding{What: "round-trip", Level: admin.LevelWarning, Endangers: "availability"}
-	replica := admin.Finding{What: "role", Level: admin.LevelError, Endangers: "availability"}
-	duplicate := admin.Finding{What: "duplicate", Level: admin.LevelError, Endangers: "exclusion", Seen: "the same server as redis2:6379"}
+	slow := admin.Finding{What: "round-trip", Level: admin.LevelWarning, Kind: admin.FindingDegraded}
+	replica := admin.Finding{What: "role", Level: admin.LevelError, Kind: admin.FindingNoGrants}
+	duplicate := admin.Finding{What: "duplicate", Level: admin.LevelError, Kind: admin.FindingNoVote}
 	const works, fewer = "Locks work. 1 of 3 nodes may fail.", "Locks work, but only 2 of 3 nodes grant them. 0 more may fail."
 	const unsafe = "Locks may not be safe: see the findings."
 	for _, test := range []struct {
@@ -140,7 +140,7 @@ func TestTheVerdictSaysWhetherLocksCanBeAcquired(t *testing.T) {
 	} {
 		b := exporter.NewBoard()
 		b.Examine(report(test.third...))
-		assert.Equal(t, test.want, column(b.View("", "")["verdict"], 1))
+		assert.Equal(t, test.want, column(tables(t, b.View("", ""))["verdict"], 1))
 	}
 }
 
@@ -155,7 +155,7 @@ func TestNodesWithTheSameFindingShareARow(t *testing.T) {
 	b.Examine(found)
 	assert.Equal(t, [][]string{
 		{"error", "reach", "connection refused. This endangers availability. To fix it, start it. Nodes: redis3:6379, redis4:6379, redis5:6379"},
-	}, b.View("", "")["findings"])
+	}, tables(t, b.View("", ""))["findings"])
 }
 
 func TestNodesInQuarantineDoNotCount(t *testing.T) {
@@ -170,7 +170,7 @@ func TestNodesInQuarantineDoNotCount(t *testing.T) {
 	require.NoError(t, err)
 	b := exporter.NewBoard()
 	b.Examine(found)
-	assert.Equal(t, "No lock can be acquired: only 0 of 3 nodes grant locks.", b.View("", "")["verdict"][0][1])
+	assert.Equal(t, "No lock can be acquired: only 0 of 3 nodes grant locks.", tables(t, b.View("", ""))["verdict"][0][1])
 }
 
 // column returns one cell of each row.
@@ -196,16 +196,16 @@ func TestLocksCanBeSearchedAndSorted(t *testing.T) {
 		for order, want := range map[string][]string{
 			"": {"b", "a", "c"}, "held": {"b", "a", "c"}, "ttl": {"b", "a", "c"}, "name": {"a", "b", "c"}, "holder": {"b", "c", "a"}, "waiters": {"a", "b", "c"},
 		} {
-			assert.Equal(t, want, column(b.View("", order)["locks"], 1), order)
+			assert.Equal(t, want, column(tables(t, b.View("", order))["locks"], 1), order)
 		}
-		v := b.View("CAROL", "")
+		v := tables(t, b.View("CAROL", ""))
 		assert.Equal(t, [][]string{{"ok", "b", "Carol", "1m0s", "0s", "0", "●●●●●"}}, v["locks"])
-		assert.Equal(t, []string{"released", "acquired"}, column(b.View("gone", "")["events"], 2))
+		assert.Equal(t, []string{"released", "acquired"}, column(tables(t, b.View("gone", ""))["events"], 2))
 
 		foreign := held(admin.NoticeFound, "forever", "", 5)
 		foreign.TTL = admin.Forever
 		b.Take(foreign)
-		assert.Equal(t, []string{"ok", "forever", "(no label)", "0s", "no end", "0", "●●●●●"}, b.View("", "ttl")["locks"][3])
+		assert.Equal(t, []string{"ok", "forever", "(no label)", "0s", "no end", "0", "●●●●●"}, tables(t, b.View("", "ttl"))["locks"][3])
 	})
 }
 
@@ -214,7 +214,7 @@ func TestWhatIsShownIsBounded(t *testing.T) {
 	for i := range 20000 {
 		b.Take(held(admin.NoticeAcquired, fmt.Sprint(i), "db1", 5))
 	}
-	v := b.View("", "")
+	v := tables(t, b.View("", ""))
 	require.Len(t, v["locks"], 101)
 	assert.Equal(t, []string{"ok", "and 19900 more"}, v["locks"][100])
 	assert.Len(t, v["events"], 20)
@@ -382,4 +382,13 @@ func TestTheExporterShowsNoTokenAndNoPasswordAndEndsWithItsViewers(t *testing.T)
 		require.Fail(t, "it does not end")
 	}
 	http.DefaultClient.CloseIdleConnections()
+}
+
+// tables returns a view as the page receives it.
+func tables(t *testing.T, view json.Marshaler) (decoded map[string][][]string) {
+	t.Helper()
+	text, err := json.Marshal(view)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &decoded))
+	return decoded
 }

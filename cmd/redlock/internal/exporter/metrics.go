@@ -11,7 +11,7 @@ import (
 )
 
 // families are the names, descriptions and types of the metrics.
-var families = [][]any{
+var families = []struct{ name, help, kind string }{
 	{"redlock_nodes", "Nodes that are configured.", "gauge"},
 	{"redlock_quorum_margin", "How many more nodes can fail before no lock can be acquired.", "gauge"},
 	{"redlock_node_up", "0 if the node cannot be reached.", "gauge"},
@@ -26,7 +26,7 @@ var families = [][]any{
 func (b *Board) Metrics() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	samples := make(map[any][]string) // by the name of the metric
+	samples := make(map[string][]string) // by the name of the metric
 	add := func(name string, value any, labels string, texts ...any) {
 		samples[name] = append(samples[name], fmt.Sprintf(name+labels+" %v\n", append(texts, value)...))
 	}
@@ -37,10 +37,10 @@ func (b *Board) Metrics() string {
 	}
 	for _, n := range b.nodes {
 		up := 1
-		if n[2] == stateDown {
+		if n.state == stateDown {
 			up = 0
 		}
-		add("redlock_node_up", up, "{node=%q}", n[1])
+		add("redlock_node_up", up, "{node=%q}", n.addr)
 	}
 	for _, f := range b.findings {
 		add("redlock_findings", 1, "{node=%q,level=%q,what=%q}", f.Node, f.Level, f.What)
@@ -66,8 +66,8 @@ func (b *Board) Metrics() string {
 
 	var text strings.Builder
 	for _, f := range families {
-		fmt.Fprintf(&text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f...)
-		text.WriteString(strings.Join(slices.Compact(samples[f[0]]), "")) // there can be two findings about one clock
+		fmt.Fprintf(&text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.name, f.help, f.kind)
+		text.WriteString(strings.Join(slices.Compact(samples[f.name]), "")) // there can be two findings about one clock
 	}
 	return text.String()
 }

@@ -16,9 +16,15 @@ const (
 	shownEvents = 20
 )
 
-// View is the rows of each table of the page. A row begins with its level, and the other
-// cells are text.
-type View map[string][][]string
+// View is a snapshot of the tables on the page.
+type View struct {
+	verdict   []verdictRow
+	nodes     []nodeRow
+	findings  []findingRow
+	events    []eventRow
+	locks     []lockRow
+	moreLocks int // how many matching locks are left out
+}
 
 // orders are the ways to sort locks. Equal ones are sorted by name.
 var orders = map[string]func(x, y *lock) int{
@@ -33,14 +39,14 @@ var orders = map[string]func(x, y *lock) int{
 func (b *Board) View(search, order string) View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v := View{"verdict": b.verdict(), "nodes": b.nodes, "findings": b.findingRows(), "locks": nil, "events": nil}
+	v := View{verdict: b.verdict(), nodes: b.nodes, findings: b.findingRows()}
 	search = strings.ToLower(search)
 	matches := func(name, owner string) bool {
 		return strings.Contains(strings.ToLower(name), search) || strings.Contains(strings.ToLower(owner), search)
 	}
 	for _, e := range slices.Backward(b.events) {
-		if kind := string(e.Kind); len(v["events"]) < shownEvents && matches(e.Name, e.Owner) {
-			v["events"] = append(v["events"], []string{kind, e.At.UTC().Format(time.TimeOnly), kind, shown(e.Name), shown(e.Owner)})
+		if len(v.events) < shownEvents && matches(e.Name, e.Owner) {
+			v.events = append(v.events, eventRow{kind: e.Kind, at: e.At, name: e.Name, owner: e.Owner})
 		}
 	}
 	var found []*lock
@@ -55,21 +61,16 @@ func (b *Board) View(search, order string) View {
 	}
 	slices.SortFunc(found, func(x, y *lock) int { return cmp.Or(compare(x, y), strings.Compare(x.Name, y.Name)) })
 	for _, l := range found[:min(len(found), shownLocks)] {
-		v["locks"] = append(v["locks"], l.row())
+		v.locks = append(v.locks, l.row())
 	}
-	if more := len(found) - shownLocks; more > 0 {
-		v["locks"] = append(v["locks"], []string{"ok", fmt.Sprintf("and %d more", more)})
-	}
+	v.moreLocks = len(found) - len(v.locks)
 	return v
 }
 
-func (l *lock) row() []string {
-	held, ttl := time.Since(l.since).Truncate(time.Second).String(), "no end"
-	if l.HeldLonger {
-		held = "≥ " + held
-	}
-	if l.TTL != admin.Forever {
-		ttl = max(l.TTL-time.Since(l.At), 0).Truncate(time.Second).String()
+func (l *lock) row() lockRow {
+	ttl := l.TTL
+	if ttl != admin.Forever {
+		ttl = max(ttl-time.Since(l.At), 0)
 	}
 	var votes []rune
 	for i := range l.Status.Nodes {
@@ -84,7 +85,10 @@ func (l *lock) row() []string {
 			votes = append(votes, '◐')
 		}
 	}
-	return []string{"ok", shown(l.Name), cmp.Or(shown(l.Owner), "(no label)"), held, ttl, strconv.Itoa(l.Status.Waiters), string(votes)}
+	return lockRow{
+		name: l.Name, owner: l.Owner, held: time.Since(l.since), heldLonger: l.HeldLonger,
+		ttl: ttl, waiters: l.Status.Waiters, votes: string(votes),
+	}
 }
 
 // shown returns a text as it is if that is unambiguous, and quoted otherwise: names can
@@ -97,40 +101,44 @@ func shown(text string) string {
 }
 
 // findingRows returns one row for all nodes with the same finding.
-func (b *Board) findingRows() (rows [][]string) {
-	same := make(map[string][]string)
+func (b *Board) findingRows() (rows []findingRow) {
 	for _, f := range b.findings {
-		text := fmt.Sprintf("%s. This endangers %s. To fix it, %s. Nodes: ", f.Seen, f.Endangers, f.Fix)
-		if row := same[text]; row != nil {
-			row[2] += ", " + f.Node
+		text := fmt.Sprintf("%s. This endangers %s. To fix it, %s.", f.Seen, f.Endangers, f.Fix)
+		if i := slices.IndexFunc(rows, func(r findingRow) bool { return r.text == text }); i >= 0 {
+			rows[i].nodes = append(rows[i].nodes, f.Node)
 			continue
 		}
-		same[text] = []string{f.Level.String(), f.What, text + f.Node}
-		rows = append(rows, same[text])
+		rows = append(rows, findingRow{level: f.Level, what: f.What, text: text, nodes: []string{f.Node}})
 	}
 	return rows
 }
 
+// unsafeNow reports whether a finding endangers exclusion without any further failure. An address
+// without a vote does, because other libraries count its server twice.
+func unsafeNow(f admin.Finding) bool {
+	return f.Level == admin.LevelError && (f.Kind == admin.FindingUnsafe || f.Kind == admin.FindingNoVote)
+}
+
 // verdict says whether locks can be acquired, and what is wrong.
-func (b *Board) verdict() (rows [][]string) {
-	say := func(level, format string, args ...any) {
-		rows = append(rows, []string{level, fmt.Sprintf(format, args...)})
+func (b *Board) verdict() (rows []verdictRow) {
+	say := func(level admin.Level, format string, args ...any) {
+		rows = append(rows, verdictRow{level: level, text: fmt.Sprintf(format, args...)})
 	}
 	switch able, margin := b.able(); {
 	case len(b.nodes) == 0:
-		say("warning", "Looking at the nodes …")
+		say(admin.LevelWarning, "Looking at the nodes …")
 	case margin < 0:
-		say("error", "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
+		say(admin.LevelError, "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
 	case able < len(b.nodes):
-		say("warning", "Locks work, but only %d of %d nodes grant them. %d more may fail.", able, len(b.nodes), margin)
+		say(admin.LevelWarning, "Locks work, but only %d of %d nodes grant them. %d more may fail.", able, len(b.nodes), margin)
 	default:
-		say("ok", "Locks work. %d of %d nodes may fail.", margin, len(b.nodes))
+		say(admin.LevelOK, "Locks work. %d of %d nodes may fail.", margin, len(b.nodes))
 	}
-	if slices.ContainsFunc(b.findings, func(f admin.Finding) bool { return f.Level == admin.LevelError && !endsVotes(f) }) {
-		say("error", "Locks may not be safe: see the findings.")
+	if slices.ContainsFunc(b.findings, unsafeNow) {
+		say(admin.LevelError, "Locks may not be safe: see the findings.")
 	}
 	if b.outage != nil {
-		say("error", "The locks below are old, because too few nodes can be listed: %v", b.outage)
+		say(admin.LevelError, "The locks below are old, because too few nodes can be listed: %v", b.outage)
 	}
 	return rows
 }

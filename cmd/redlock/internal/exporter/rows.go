@@ -1,0 +1,109 @@
+package exporter
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+// A row is one line of a table on the page.
+type row interface {
+	// cells returns the row's CSS class, followed by the text of each column.
+	cells() []string
+}
+
+// MarshalJSON encodes the view as page.js expects it: the cells of each table, by the table's ID.
+func (v View) MarshalJSON() ([]byte, error) {
+	locks := table(v.locks)
+	if v.moreLocks > 0 {
+		locks = append(locks, []string{admin.LevelOK.String(), fmt.Sprintf("and %d more", v.moreLocks)})
+	}
+	return json.Marshal(map[string][][]string{
+		"verdict":  table(v.verdict),
+		"nodes":    table(v.nodes),
+		"findings": table(v.findings),
+		"events":   table(v.events),
+		"locks":    locks,
+	})
+}
+
+func table[R row](rows []R) (cells [][]string) {
+	for _, r := range rows {
+		cells = append(cells, r.cells())
+	}
+	return cells
+}
+
+type verdictRow struct {
+	level admin.Level
+	text  string
+}
+
+func (r verdictRow) cells() []string { return []string{r.level.String(), r.text} }
+
+type nodeState string
+
+const (
+	stateUp       nodeState = "up"
+	stateDown     nodeState = "down"
+	stateNoGrants nodeState = "grants no locks"
+)
+
+type nodeRow struct {
+	addr  string
+	state nodeState
+}
+
+func (r nodeRow) cells() []string {
+	level := admin.LevelError
+	if r.state == stateUp {
+		level = admin.LevelOK
+	}
+	return []string{level.String(), r.addr, string(r.state)}
+}
+
+type findingRow struct {
+	level      admin.Level
+	what, text string
+	nodes      []string
+}
+
+func (r findingRow) cells() []string {
+	return []string{r.level.String(), r.what, r.text + " Nodes: " + strings.Join(r.nodes, ", ")}
+}
+
+type eventRow struct {
+	kind        admin.NoticeKind
+	at          time.Time
+	name, owner string
+}
+
+func (r eventRow) cells() []string {
+	return []string{string(r.kind), r.at.UTC().Format(time.TimeOnly), string(r.kind), shown(r.name), shown(r.owner)}
+}
+
+type lockRow struct {
+	name, owner string
+	held        time.Duration
+	heldLonger  bool          // held is only a lower bound
+	ttl         time.Duration // or admin.Forever
+	waiters     int
+	votes       string // one symbol for each node
+}
+
+func (r lockRow) cells() []string {
+	held, ttl := r.held.Truncate(time.Second).String(), "no end"
+	if r.heldLonger {
+		held = "≥ " + held
+	}
+	if r.ttl != admin.Forever {
+		ttl = r.ttl.Truncate(time.Second).String()
+	}
+	owner := cmp.Or(shown(r.owner), "(no label)")
+	return []string{admin.LevelOK.String(), shown(r.name), owner, held, ttl, strconv.Itoa(r.waiters), r.votes}
+}
