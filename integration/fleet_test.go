@@ -213,9 +213,6 @@ func (f *fleet) replace(from, to string, lists ...[]string) {
 }
 
 func TestAFleetMovesFromOneMasterToFiveNodesWithoutStandingStill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a fleet of processes; the simulation has fleets, too")
-	}
 	t.Parallel()
 	five := nodes.Start(t, 5).Addrs()
 	one := five[:1] // the worst case: the old master is one of the new nodes, and its keys are the same
@@ -245,7 +242,7 @@ func TestAFleetMovesFromOneMasterToFiveNodesWithoutStandingStill(t *testing.T) {
 
 func TestAFleetGoesOnWhenHalfOfItIsKilled(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a fleet of processes; the simulation has fleets, too")
+		t.Skip("runs a fleet of processes in real time")
 	}
 	t.Parallel()
 	five := nodes.Start(t, 5).Addrs()
@@ -263,9 +260,6 @@ func TestAFleetGoesOnWhenHalfOfItIsKilled(t *testing.T) {
 }
 
 func TestANodeIsReplacedByAnotherWhileTheFleetGoesOn(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a fleet of processes; the simulation has fleets, too")
-	}
 	t.Parallel()
 	const ttl = redlock.DefaultTTL
 	c := nodes.Start(t, 6)

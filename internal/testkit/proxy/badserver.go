@@ -75,7 +75,7 @@ func serve(tb testing.TB, handle func(net.Conn) error) (addr string) {
 				continue
 			}
 			wg.Go(func() {
-				defer conn.Close()
+				defer func() { _ = conn.Close() }()
 				defer remove(conn)
 				if add(conn) {
 					_ = handle(conn) // whatever it is, the client has ended the connection

@@ -17,11 +17,12 @@ const (
 
 // A fault is what is wrong with the network. The zero value lets everything pass.
 type fault struct {
-	stall, drop, slow     Direction
-	delay, jitter         time.Duration
-	forget, refuse, reset bool
-	resetAfter            int
-	divert                string
+	stall, drop, slow Direction
+	delay, jitter     time.Duration
+	forgetBefore      time.Time
+	refuse, reset     bool
+	resetAfter        int
+	divert            string
 }
 
 // Latency delays each direction by d, more or less by up to jitter.
@@ -43,8 +44,9 @@ func (p *Proxy) Drop(d Direction) { p.set(fault{drop: d}) }
 func (p *Proxy) HalfOpen() { p.Drop(Both) }
 
 // Forget loses whatever is sent on the connections that are open now, as a firewall does that has
-// lost its table. New connections pass. The end of the fault ends the connections, too.
-func (p *Proxy) Forget() { p.set(fault{forget: true}) }
+// lost its table. Connections that are accepted from half a second on pass, so that the outage
+// lasts long enough to be seen. The end of the fault ends the connections, too.
+func (p *Proxy) Forget() { p.set(fault{forgetBefore: time.Now().Add(500 * time.Millisecond)}) }
 
 // ResetInReply closes all connections, and resets each new one after n bytes of replies.
 func (p *Proxy) ResetInReply(n int) { p.set(fault{reset: true, resetAfter: n}) }
@@ -77,9 +79,8 @@ func (p *Proxy) set(f fault) {
 	case !f.refuse && p.listener == nil && !p.closed:
 		p.err = errors.Join(p.err, p.listenLocked())
 	}
-	lostBytes := p.fault.drop != 0 || p.fault.forget
+	lostBytes := p.fault.drop != 0 || !p.fault.forgetBefore.IsZero()
 	for l := range p.links {
-		l.forgotten = f.forget
 		if lostBytes || f.refuse || f.reset || f.divert != p.fault.divert {
 			l.endLocked()
 		}

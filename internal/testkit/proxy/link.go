@@ -12,10 +12,10 @@ const dialTimeout = 5 * time.Second
 
 // A link is a client's connection together with the one to the node.
 type link struct {
-	proxy     *Proxy
-	client    *net.TCPConn
-	ended     chan struct{}
-	forgotten bool
+	proxy    *Proxy
+	client   *net.TCPConn
+	ended    chan struct{}
+	accepted time.Time
 }
 
 // A chunk is the result of one read.
@@ -97,7 +97,7 @@ func (l *link) await(d Direction) (f fault, passes bool) {
 	for l.openLocked() && p.fault.stall&d != 0 {
 		p.changed.Wait()
 	}
-	return p.fault, l.openLocked() && !l.forgotten && p.fault.drop&d == 0
+	return p.fault, l.openLocked() && l.accepted.After(p.fault.forgetBefore) && p.fault.drop&d == 0
 }
 
 func (l *link) openLocked() bool {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/testkit/port"
 )
@@ -124,7 +125,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 		_ = client.Close()
 		return
 	}
-	l := &link{proxy: p, client: client, ended: make(chan struct{})}
+	l := &link{proxy: p, client: client, accepted: time.Now(), ended: make(chan struct{})}
 	p.links[l] = struct{}{}
 	target := cmp.Or(p.fault.divert, p.target)
 	p.running.Go(func() { l.run(target) })

@@ -25,7 +25,7 @@ func Launch(dir, log string, args ...string) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer out.Close()
+	defer func() { _ = out.Close() }()
 	cmd := exec.Command(binary, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
 	isolate(cmd)

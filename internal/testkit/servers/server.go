@@ -121,7 +121,7 @@ func (s *Server) Do(command string, args ...any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	return conn.Do(command, args...)
 }
 
