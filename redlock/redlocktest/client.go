@@ -28,7 +28,9 @@ type client struct {
 	killOnce sync.Once
 	dead     bool // guarded by node.mu: nothing more is taken up
 
-	subscribed bool // used by the executing goroutine only
+	// Used by the executing goroutine only.
+	subscribed bool // it has subscribed at some time
+	transacted bool // it has sent MULTI at some time
 }
 
 // A request is a command that has arrived.
@@ -114,10 +116,13 @@ func (c *client) execute() {
 		if !ok {
 			return
 		}
-		switch {
+		switch hash, reloaded := c.reloaded(req.args); {
 		case failed:
 			c.peer.WriteError(errText)
+		case reloaded:
+			c.peer.WriteBulk(hash)
 		default:
+			c.transacted = c.transacted || command == "MULTI"
 			if command == "SUBSCRIBE" || command == "PSUBSCRIBE" {
 				c.subscribed = true
 			}

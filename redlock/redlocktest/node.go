@@ -368,8 +368,9 @@ func (n *Node) engine() *miniredis.Miniredis {
 // do executes commands past all faults and counters, and returns the answer to
 // the last, nil when it was an error.
 func (n *Node) do(commands ...[]string) any {
+	const bufferSize = 64 // Most answers are a few bytes long.
 	var out bytes.Buffer
-	peer := server.NewPeer(bufio.NewWriter(&out))
+	peer := server.NewPeer(bufio.NewWriterSize(&out, bufferSize))
 	n.mu.Lock()
 	n.outer[peer] = struct{}{}
 	db := n.db
@@ -381,7 +382,7 @@ func (n *Node) do(commands ...[]string) any {
 		db.Server().Dispatch(peer, command)
 		peer.Flush()
 	}
-	reply, err := server.ParseReply(bufio.NewReader(&out))
+	reply, err := server.ParseReply(bufio.NewReaderSize(&out, out.Len()))
 	if err != nil {
 		return nil
 	}

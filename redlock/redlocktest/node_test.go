@@ -185,6 +185,22 @@ func TestFlushScriptsForgetsScripts(t *testing.T) {
 	})
 }
 
+func TestAScriptCanBeLoadedAgain(t *testing.T) {
+	each(t, 1, func(s scene) {
+		t, c := s.t, s.cluster
+		conn := dial(t, c, 0)
+		sha := do(t, conn, "SCRIPT", "LOAD", "return 1")
+		assert.Equal(t, sha, do(t, conn, "SCRIPT", "LOAD", "return 1"))
+
+		c.Node(0).FlushScripts()
+		assert.Equal(t, sha, do(t, conn, "SCRIPT", "LOAD", "return 1"))
+		assert.EqualValues(t, 1, do(t, conn, "EVALSHA", sha, 0))
+
+		do(t, conn, "MULTI")
+		assert.Equal(t, "QUEUED", do(t, conn, "SCRIPT", "LOAD", "return 1"))
+	})
+}
+
 func info(t *testing.T, conn redis.Conn, sections ...any) map[string]string {
 	t.Helper()
 	text, err := redis.String(conn.Do("INFO", sections...))
