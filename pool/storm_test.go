@@ -22,7 +22,11 @@ import (
 // said to be never sent has not been executed, and what was answered has. Results
 // come in the order of the calls, apart from acquisitions, which can have to wait.
 func TestEveryCallIsDeliveredOnceInAStorm(t *testing.T) {
-	for seed := range uint64(24) {
+	seeds := uint64(24)
+	if testing.Short() {
+		seeds = 8
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

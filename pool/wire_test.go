@@ -242,7 +242,11 @@ func legal(rng *rand.Rand, depth int, elements, size *int) (wire string, value a
 
 func TestLegalRepliesAreNeverRefused(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(300) {
+	seeds := uint64(300)
+	if testing.Short() {
+		seeds = 50
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		var stream bytes.Buffer
 		var want []any

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -417,7 +418,7 @@ func TestNodeErrorsAreFoundThroughTheQuorumError(t *testing.T) {
 
 // The vote is as late as the client waits for it.
 func TestAVoteThatComesWhenItIsTooLateMakesNoOutageOfContention(t *testing.T) {
-	for range 100 {
+	for range harness.Size(100, 10) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			distant(c)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -284,7 +285,7 @@ func (c *interrupted) Elapsed() time.Duration {
 
 // Everything at once, and nothing may hang or stay behind.
 func TestCloseInTheMiddleOfEverything(t *testing.T) {
-	for range 20 {
+	for range harness.Size(20, 4) {
 		t.Run("", func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c := newCluster(t, 3)

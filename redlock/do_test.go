@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -43,7 +44,7 @@ func TestDoHoldsTheLockWhileTheFunctionRuns(t *testing.T) {
 			require.NoError(t, ctx.Err())
 			require.Equal(t, "value", ctx.Value(key{}))
 			require.Equal(t, job, k.Name())
-			time.Sleep(10 * time.Minute) // it is renewed
+			time.Sleep(harness.Size(10*time.Minute, time.Minute)) // it is renewed
 			require.NoError(t, ctx.Err())
 			require.Positive(t, k.Validity())
 			return nil

@@ -168,6 +168,9 @@ func TestAnOutageIsToleratedForAsLongAsAsked(t *testing.T) {
 			20 * time.Second:                 {redlock.WithOutageTolerance(20 * time.Second)},
 			20*time.Second + time.Nanosecond: {redlock.WithOutageTolerance(20*time.Second + 1), redlock.WithRetryDelay(1, time.Second)},
 		} {
+			if testing.Short() && tolerance >= 20*time.Second && fault != "stopped" {
+				continue
+			}
 			t.Run(fmt.Sprintf("%s %v", fault, tolerance), func(t *testing.T) {
 				synctest.Test(parallel(t), func(t *testing.T) {
 					c := newCluster(t, 5)

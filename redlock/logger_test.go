@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -26,9 +27,9 @@ func TestWhatNoErrorSaysIsLogged(t *testing.T) {
 			c.Node(i).SetError("NOPERM no channel", "SUBSCRIBE")
 		}
 		for range 2 { // and it is said once
-			_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(time.Minute))
+			_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(harness.Size(time.Minute, 5*time.Second)))
 			requireOutcome(t, err, redlock.ErrTaken)
-			time.Sleep(5 * time.Minute)
+			time.Sleep(harness.Size(5*time.Minute, 2*time.Minute))
 		}
 		synctest.Wait()
 		require.Equal(t, 3, strings.Count(log.String(), "cannot notify waiters"), log.String())

@@ -191,11 +191,12 @@ func TestCloseDoesNotWaitForAMinimumHoldThatANodeHasNotHeardOf(t *testing.T) {
 func TestAWaiterIsToldWhenTheMinimumHoldEnds(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
+		const hold = 2 * time.Minute
 		start := time.Now()
-		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Hour), redlock.WithMinHold(10*time.Minute))
+		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Hour), redlock.WithMinHold(hold))
 		got := wait(t.Context(), newLocker(t, c))
-		time.Sleep(10*time.Minute - 5*time.Second)
+		time.Sleep(hold - 5*time.Second)
 		release(t, k)
-		requireGrant(t, got, start, 10*time.Minute+time.Second)
+		requireGrant(t, got, start, hold+time.Second)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -286,7 +287,7 @@ func TestAWaiterBearsWithANodeThatDisagrees(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for range 8 { // the queue is at any of the nodes
+			for range harness.Size(8, 2) { // the queue is at any of the nodes
 				synctest.Test(t, func(t *testing.T) {
 					guard := redlock.WithRestartGuard(time.Minute)
 					c := newCluster(t, 3)
@@ -443,10 +444,11 @@ func TestAWaiterKeepsToItsRetryDelayIfAMinorityIsFree(t *testing.T) {
 			each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another's", time.Hour) })
 			c.Node(free).Delete(job)
 			wait(t.Context(), newLocker(t, c))
-			time.Sleep(time.Minute)
+			time.Sleep(harness.Size(time.Minute, 10*time.Second))
 			before := sum(calls(c))
-			time.Sleep(time.Minute)
-			const attempts = int(time.Minute / redlock.DefaultMinRetryDelay)
+			span := harness.Size(time.Minute, 10*time.Second)
+			time.Sleep(span)
+			attempts := int(span / redlock.DefaultMinRetryDelay)
 			assert.LessOrEqual(t, sum(calls(c))-before, attempts*(3+1+1), "each asks three nodes, joins the queue and deletes one key")
 		})
 	}
@@ -719,7 +721,7 @@ func TestWhoWantsALockAgainAtOnceAsksOneNode(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			first, before := turns.Load(), sum(calls(c))
-			time.Sleep(10 * time.Second)
+			time.Sleep(harness.Size(10*time.Second, 2*time.Second))
 			assert.LessOrEqual(t, float64(sum(calls(c))-before)/float64(turns.Load()-first), 3+3+3.2, "%q", names)
 			cancel()
 			clients.Wait()
@@ -849,7 +851,7 @@ func TestLocksOnAMinorityOfTheNodesKeepNobodyOut(t *testing.T) {
 
 // A client may reach a quorum, but not the node where the others queue.
 func TestWhoIsCutOffFromTheQueueHasItsTurnAndNotMuchMore(t *testing.T) {
-	for _, lockers := range []int{2, 5, 20} {
+	for _, lockers := range []int{2, 5, 20}[:harness.Size(3, 1)] {
 		t.Run(fmt.Sprint(lockers), func(t *testing.T) { cutOffFromTheQueue(t, lockers) })
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -316,7 +317,7 @@ func TestNobodyElseHasTheLockBeforeItsContextEnds(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
 		l, other := newLocker(t, c), newLocker(t, c)
-		for range 50 {
+		for range harness.Size(50, 10) {
 			k := acquired(t, l, job)
 			ctx, cancel := k.Context(t.Context())
 			next := make(chan *redlock.Lock, 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -258,7 +259,7 @@ func TestAutoRenewKeepsALockThroughMinorityFaults(t *testing.T) {
 				l := newLocker(t, c)
 				k := acquired(t, l, job, redlock.WithAutoRenew(true))
 				done := k.Done()
-				for i := range 20 {
+				for i := range harness.Size(20, 4) {
 					sick := c.Node(i % n)
 					if n > 1 {
 						switch i % 4 {

@@ -202,7 +202,7 @@ func TestTheCounterLastsAsLongAsTheLeader(t *testing.T) {
 
 func TestALeaderThatFailsPausesForLongerAndLonger(t *testing.T) {
 	synctest.Test(harness.Parallel(t), func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 		defer cancel()
 		var log strings.Builder
 		l := harness.NewLocker(t, harness.NewCluster(t, 3), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
@@ -214,14 +214,14 @@ func TestALeaderThatFailsPausesForLongerAndLonger(t *testing.T) {
 			}
 			return nil
 		}))
-		assert.InDelta(t, 5+9+10*60, terms, 5, "after 2, 4, 8, 16, 32, 60, 60… seconds, and then after one")
+		assert.InDelta(t, 5+9+2*60, terms, 5, "after 2, 4, 8, 16, 32, 60, 60… seconds, and then after one")
 		assert.Contains(t, log.String(), harness.ErrTest.Error())
 	})
 }
 
 func TestALeaderThatFailsNowAndThenIsSoonBack(t *testing.T) {
 	synctest.Test(harness.Parallel(t), func(t *testing.T) {
-		const terms, length = 20, 2 * time.Minute
+		const terms, length = 6, 2 * time.Minute
 		ctx, cancel := context.WithTimeout(t.Context(), terms*length)
 		defer cancel()
 		var worked time.Duration

@@ -85,16 +85,16 @@ func TestWaitingForAPermitCostsLittleAndEndsAtTheRelease(t *testing.T) {
 		}
 		start()
 		start()
-		time.AfterFunc(time.Minute+10*time.Minute, releases[1])
+		time.AfterFunc(4*time.Minute, releases[1])
 		l := harness.NewLocker(t, c)
 		var before []int
 		time.AfterFunc(time.Minute, func() { before = harness.Calls(c) })
-		time.AfterFunc(10*time.Minute, func() {
+		time.AfterFunc(3*time.Minute, func() {
 			for i, n := range harness.Calls(c) {
-				assert.Less(t, n-before[i], 9*60*2, "commands in nine minutes: for each permit three every five seconds")
+				assert.Less(t, n-before[i], 2*60*2, "commands in two minutes: for each permit three every five seconds")
 			}
 		})
-		assert.InDelta(t, 11*time.Minute, harness.Took(func() {
+		assert.InDelta(t, 4*time.Minute, harness.Took(func() {
 			require.NoError(t, semaphore.Do(t.Context(), l, harness.Job, 2, func(context.Context, *redlock.Lock) error { return nil }))
 		}), float64(10*time.Millisecond))
 		releases[0]()

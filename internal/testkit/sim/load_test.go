@@ -96,6 +96,8 @@ func TestTheSameLoadIsBorneAfterAStall(t *testing.T) {
 	loads, nodes := []int{100, 400}, []int{1, 3}
 	if *everyLoad {
 		loads, nodes = []int{400, 640, 960, 1600}, []int{1, 2, 3}
+	} else if testing.Short() {
+		loads, nodes = []int{400}, []int{3}
 	}
 	for _, callers := range loads {
 		for _, stalled := range nodes {
@@ -152,6 +154,8 @@ func TestOverloadDoesNotKeepLocksFromBeingGranted(t *testing.T) {
 	overloads := []int{2, 10}
 	if *everyLoad {
 		overloads = []int{1, 2, 5, 10}
+	} else if testing.Short() {
+		overloads = []int{2}
 	}
 	for _, times := range overloads {
 		t.Run(fmt.Sprintf("%d times the capacity", times), func(t *testing.T) {

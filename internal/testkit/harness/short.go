@@ -1,0 +1,11 @@
+package harness
+
+import "testing"
+
+// Size returns how many rounds a test plays, or for how long: full, or short under -short.
+func Size[T ~int | ~int64](full, short T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
