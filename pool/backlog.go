@@ -65,6 +65,16 @@ func (b *backlog) push(c Call) {
 	}
 }
 
+// peek returns the call that pop would return, or nil.
+func (b *backlog) peek() *Call {
+	for i := range b {
+		if calls := b[i].all(); len(calls) > 0 {
+			return &calls[0]
+		}
+	}
+	return nil
+}
+
 func (b *backlog) pop() (c Call, ok bool) {
 	for i := range b {
 		if c, ok = b[i].pop(); ok {

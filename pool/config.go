@@ -65,6 +65,9 @@ type Config struct {
 	// The guard relies on the uptime in INFO, which Redis computes by its wall clock. If that is set forward between
 	// a restart and the first connection, the guard does not see the restart.
 	RestartGuard time.Duration
+	// FailoverGuard is the argument of redlock.WithFailoverGuard, or 0. KeyPrefix names its marker key.
+	FailoverGuard time.Duration
+	KeyPrefix     string
 
 	// Clock measures timeouts and restarts.
 	Clock clock.Clock

@@ -21,12 +21,16 @@ const connectTimeouts = 4
 func (p *Pool) open() (*link, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
+	began := p.config.Clock.Elapsed()
 	l, err := p.dialLink(ctx)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, l.cut)
-	err = l.handshake()
+	l.verifiedAt = began
+	if err = l.handshake(); err == nil && p.config.FailoverGuard > 0 {
+		err = p.greetGuard(l)
+	}
 	if !stop() {
 		err = cmp.Or(err, ctx.Err()) // and the connection has ended, too
 	}

@@ -90,6 +90,7 @@ var permanent = []string{
 	"MOVED",       // a cluster node
 	"CROSSSLOT",   // likewise
 	"CLUSTERDOWN", // likewise
+	"NOGUARD",     // the failover guard cannot work
 	"WRONGTYPE",   // the name is used by something else
 	"ERR unknown command",
 	"ERR invalid password",
@@ -125,7 +126,7 @@ func Permanent(err error) bool {
 		alert     *net.OpError          // the other side refuses us
 	)
 	switch {
-	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel):
+	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard):
 		return true
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return slices.ContainsFunc(permanentAlerts, func(a tls.AlertError) bool { return a.Error() == alert.Err.Error() })

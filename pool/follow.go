@@ -58,9 +58,22 @@ func (p *Pool) followLocked(l *link, now time.Duration) {
 		l.probing = true
 		p.checkLocked(l, why == aged && idle >= askEvery, func() { p.probe(l, why) })
 	}
+	if p.config.FailoverGuard > 0 && now >= l.verifiedAt+verifiedFor/2 && !l.probing {
+		p.verifyLocked(l) // early, so that the calls of a busy pool need not wait
+	}
 	if now >= l.askAt && !l.asking && p.config.Moved != nil {
 		l.asking = true
 		p.checkLocked(l, now >= l.askAt+askEvery, func() { p.askWhetherMoved(l) })
+	}
+}
+
+// Recheck makes the pool ask [Config.Moved] now, for a caller that has learnt of a failover.
+func (p *Pool) Recheck() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.link; l != nil && !l.asking && p.config.Moved != nil {
+		l.asking, p.moves = true, backoff{}
+		p.checkLocked(l, true, func() { p.askWhetherMoved(l) })
 	}
 }
 
@@ -98,9 +111,9 @@ func (p *Pool) askWhetherMoved(l *link) {
 	if moved && p.moves.allow(now, longest) {
 		l.leaving = true
 		p.mu.Unlock()
-		inVain := p.replace(l, outdated)
+		found := p.replace(l, outdated)
 		p.mu.Lock()
-		l.leaving, p.falseAlarm = false, inVain
+		l.leaving, p.falseAlarm = false, found == sameServer || found == inconclusive
 		p.startWriterLocked()
 	}
 	l.asking, l.askAt = false, now+askEvery

@@ -264,3 +264,22 @@ func TestRefusedCallsLearnTheirOwnReason(t *testing.T) {
 		assert.ErrorIs(t, wanted.await(t, second).Err, pool.ErrRestarted)
 	})
 }
+
+// A proxy keeps the connection while its server restarts.
+func TestTheRestartGuardChecksTheServerAfterNOSCRIPT(t *testing.T) {
+	t.Parallel()
+	for server, want := range map[string]error{"one": nil, "two": pool.ErrRestarted} {
+		synctest.Test(t, func(t *testing.T) {
+			f := serve(t, &fake{
+				info: func(n int) string { return info([]string{"one", server}[min(n-1, 1)], 1_000_000) },
+				handle: func(_ int, _ net.Conn, args []string) string {
+					if args[0] == "EVALSHA" {
+						return "-NOSCRIPT\r\n"
+					}
+					return ":0\r\n"
+				},
+			})
+			require.ErrorIs(t, f.rig(t, withRestartGuard(time.Minute)).call(t, acquire("key", "token")).Err, want)
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -25,11 +26,6 @@ type Identity struct {
 	// Server is a number for the run id, 0 if that is unknown. Some services show the same run id
 	// for every server, all zeros. There, each connection may lead to another server.
 	Server uint64
-}
-
-// sameServer reports whether both identities are known to be of one server process.
-func (id Identity) sameServer(other Identity) bool {
-	return id.Server != 0 && id.Server == other.Server
 }
 
 // hashSize is the length of a script's hash. Anything else, of any length, would be sent with every call.
@@ -65,7 +61,7 @@ func (l *link) handshake() error {
 		case i == scripts.Count && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
 			return errSentinel
 		case i == scripts.Count:
-			l.identity = parseIdentity(text, err)
+			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n")
 		case err == nil && len(text) == hashSize:
 			l.hashes[i] = text
 		case err == nil, hasCode(err, "NOPERM"), hasCode(err, "ERR unknown"):
@@ -77,15 +73,11 @@ func (l *link) handshake() error {
 	return refused
 }
 
-func parseIdentity(info string, err error) Identity {
+func parseIdentity(text string, err error) Identity {
 	if err != nil {
 		return Identity{Err: err}
 	}
-	fields := make(map[string]string)
-	for line := range strings.Lines(info) {
-		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
-		fields[key] = value
-	}
+	fields := info.Parse(text)
 	seconds, err := strconv.ParseInt(fields["uptime_in_seconds"], 10, 64)
 	id := Identity{RunID: fields["run_id"]}
 	if strings.Trim(id.RunID, "0") != "" {

@@ -117,7 +117,10 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 	l, due, cause := p.link, p.waiting.takeDue(now), ErrOverloaded
 	if l.leaving {
 		cause = errConnectTimeout
+	} else if len(due) > 0 && !p.verifiedLocked(l, &due[0]) {
+		cause = errUnverified
 	}
+	p.startWriterLocked() // the calls that were due may have held others back
 	flight := p.flight.all()
 	for i := range flight {
 		c := &flight[i]

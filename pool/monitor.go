@@ -5,17 +5,17 @@ import "time"
 // ChangeKind is the kind of a [Change].
 type ChangeKind string
 
-// Failed and Connected alternate. Quarantined comes with a connection.
+// Failed and Connected alternate. Quarantined may come at any time.
 const (
 	Failed      ChangeKind = "failed"      // acquisitions fail at once from now on
 	Connected   ChangeKind = "connected"   // has a new connection, or replies in time again
-	Quarantined ChangeKind = "quarantined" // the restart guard keeps it from granting
+	Quarantined ChangeKind = "quarantined" // a guard keeps it from granting
 )
 
 // Change is a change of a node's health.
 type Change struct {
 	Kind ChangeKind    // what has changed
-	Err  error         // of Failed: why
+	Err  error         // of Failed: why; of Quarantined by the failover guard: a [*PausedError]
 	For  time.Duration // of Quarantined: for how long
 
 	again bool // of Connected: the node was Failed
@@ -51,6 +51,8 @@ func (p *Pool) report() {
 		switch {
 		case c.Kind == Failed:
 			p.config.Logger.Warn("node failed", "node", p.name, "error", c.Err)
+		case c.Kind == Quarantined && c.Err != nil:
+			p.config.Logger.Warn("failover guard pauses new locks", "node", p.name, "for", c.For)
 		case c.again:
 			p.config.Logger.Info("node is back", "node", p.name)
 		}

@@ -46,6 +46,10 @@ func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 	switch {
 	case !c.withSource && hasCode(refusal, "NOSCRIPT"):
 		c.withSource = true
+		if p.config.RestartGuard > 0 {
+			l.doubts++
+			p.verifyLocked(l)
+		}
 	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.expired:
 		c.reconnected = true
 	default:

@@ -22,21 +22,40 @@ const (
 // errReplaced is the cause for calls that were still in flight when a new connection took over.
 var errReplaced = errors.New("connection was replaced before the reply came")
 
+// finding is where a new connection has led.
+type finding uint8
+
+const (
+	unreachable finding = iota
+	sameServer
+	otherMaster
+	inconclusive // to a replica, or to a server without an identity
+)
+
 // replace opens a new connection and lets it take over from l, as why says. If it cannot be
-// opened, or leads to a replica, l stays in use. It reports whether a connection was opened that
-// showed no other master.
-func (p *Pool) replace(l *link, why reason) (inVain bool) {
+// opened, or leads to a replica, l stays in use.
+func (p *Pool) replace(l *link, why reason) finding {
+	p.mu.Lock()
+	doubts := l.doubts
+	p.mu.Unlock()
 	next, err := p.open()
 	if err != nil {
-		return false
+		return unreachable
 	}
-	same := next.identity.sameServer(l.identity)
-	moved := next.identity.Server != l.identity.Server
-	replica := !same && p.isReplica(next)
-	if same && why == routine || replica || !p.handOver(l, next, moved || why == outdated) {
+	found, wanted := inconclusive, true
+	switch {
+	case next.sameServer(l):
+		p.vouch(l, next, doubts)
+		found, wanted = sameServer, why != routine
+	case p.isReplica(next):
+		wanted = false
+	case next.identity.Server != l.identity.Server:
+		found = otherMaster
+	}
+	if !wanted || !p.handOver(l, next, found == otherMaster || why == outdated) {
 		next.cut()
 	}
-	return !moved || replica
+	return found
 }
 
 // isReplica reports whether a link that is not in use yet leads to a replica. A link that does not
@@ -75,7 +94,7 @@ func (p *Pool) handOver(l, next *link, force bool) bool {
 		p.mu.Unlock()
 		return false
 	}
-	next.seamless = p.flight.len() == 0 && next.identity.sameServer(l.identity)
+	next.seamless = p.flight.len() == 0 && next.sameServer(l)
 	p.successor = next
 	p.abandonLocked(errReplaced)
 	p.mu.Unlock()

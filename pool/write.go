@@ -21,13 +21,18 @@ func (p *Pool) becomeWriterLocked() *link {
 	return l
 }
 
-// sendableLocked reports whether calls are waiting that may be sent on l now.
+// sendableLocked reports whether the next call may be sent on l now. If a guard holds it back, it
+// starts the verification that the call waits for.
 func (p *Pool) sendableLocked(l *link) bool {
-	ready := p.waiting.len()
-	if l.leaving {
-		ready -= p.waiting[acquisitions].len()
+	next := p.waiting.peek()
+	switch {
+	case next == nil, p.link != l, l.pauses > 0, l.leaving && next.acquires():
+		return false
+	case !p.verifiedLocked(l, next):
+		p.verifyLocked(l)
+		return false
 	}
-	return p.link == l && l.pauses == 0 && ready > 0 && p.flight.len() < p.window.room(&p.waiting)
+	return p.flight.len() < p.window.room(&p.waiting)
 }
 
 // roomLocked reports whether what is waiting can be written to l without blocking.
@@ -100,7 +105,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	}
 	for p.sendableLocked(l) {
 		if p.window.crowded {
-			p.waiting.favour(now + p.config.Timeout/2)
+			if p.waiting.favour(now + p.config.Timeout/2); !p.sendableLocked(l) {
+				break // another call is next now
+			}
 		}
 		c, _ := p.waiting.pop()
 		if err := p.refusedLocked(&c); err != nil {
@@ -139,15 +146,21 @@ func (p *Pool) refusedLocked(c *Call) error {
 	return nil
 }
 
+// encode returns the command for a call. The arguments are valid until the next call of encode.
+func (l *link) encode(c *Call) (command string, args []any) {
+	command, script := "EVALSHA", l.hash(c)
+	if script == nil {
+		command, script = "EVAL", c.Script.Script.Source
+	}
+	l.args = append(append(l.args[:0], script), c.Script.Args...)
+	return command, l.args
+}
+
 // send writes the batch. It is called by the writer only, without the lock.
 func (l *link) send() error {
 	for _, c := range l.batch {
-		command, script := "EVALSHA", l.hash(&c)
-		if script == nil {
-			command, script = "EVAL", c.Script.Script.Source
-		}
-		l.args = append(append(l.args[:0], script), c.Script.Args...)
-		if err := l.conn.Send(command, l.args...); err != nil {
+		command, args := l.encode(&c)
+		if err := l.conn.Send(command, args...); err != nil {
 			return err
 		}
 	}

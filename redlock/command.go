@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"errors"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
@@ -68,7 +69,7 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 func (r *request) translate(result pool.Result) answer {
 	a := answer{err: result.Err}
 	switch {
-	case result.Sent == pool.Never:
+	case result.Sent == pool.Never, errors.Is(result.Err, pool.ErrRestarted): // a guard refuses before any write
 		a.Result = lease.Unsent
 	case result.Sent == pool.Maybe:
 		a.Result = lease.Unknown

@@ -39,6 +39,7 @@
 //
 //   - [WithTTL], 10 s: how long a lock outlives a holder that crashed
 //   - [WithMaxWait], unlimited: how long to wait for the lock; 0: make one attempt
+//   - [WithWaitForGuard], off: a pause of the failover guard does not use up the wait
 //   - [WithMinHold], 0: how long to keep others out, even after an early release
 //   - [WithMaxHold], unlimited: how long a lock can be held before it counts as lost
 //   - [WithAutoRenew], on in Do, otherwise off: renew in the background
@@ -53,6 +54,7 @@
 //
 //   - [WithNodeTimeout], 500 ms: how long to wait for the reply of one node
 //   - [WithRestartGuard], off: no grants from a node that may have forgotten locks in a restart
+//   - [WithFailoverGuard], off: the same for failovers and FLUSHALL, on a replicated Redis
 //   - [WithKeyPrefix], none: what to put before each name to make its key
 //   - [WithTLSConfig] and [WithDialer]: how to connect
 //   - [WithCredentials]: ask for the user and the password at each connection
@@ -84,7 +86,7 @@
 //     machine of a holder. Outside Linux, no machine sleeps while it holds one.
 //  2. A node does not forget a lock that it granted before the TTL is over. So it
 //     evicts no keys, and no replica takes its place. It syncs every write to disk, or
-//     all clients use [WithRestartGuard].
+//     all clients use [WithRestartGuard]. With [WithFailoverGuard], replicas may take over.
 //  3. All clients have the same list of nodes and the same key prefix. To change the
 //     list, follow https://github.com/redquorum/go-redlock/blob/main/docs/migrating-nodes.md.
 //

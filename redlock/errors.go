@@ -63,6 +63,10 @@ type QuorumError struct {
 	Owner string
 	TTL   time.Duration
 
+	// Pause is for how much longer [WithFailoverGuard] kept a quorum from granting locks at the time
+	// of the attempt. It is 0 if the guard was not what prevented a quorum.
+	Pause time.Duration
+
 	// The votes. Failed counts the nodes that failed and those whose outcome is
 	// unknown; the rest had not answered when the outcome was certain.
 	Quorum, Granted, Refused, Failed int
@@ -72,9 +76,10 @@ type QuorumError struct {
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
 
-	busy          []string // names to queue for: each keeps a quorum from being free, unless only all of Held do
-	fatal         bool     // so many nodes fail for good that trying again is pointless
-	foreignHolder bool     // the holder whose TTL that is uses another library, which notifies nobody of a release
+	busy          []string      // names to queue for: each keeps a quorum from being free, unless only all of Held do
+	pauseEnd      time.Duration // on the clock of the Locker
+	fatal         bool          // so many nodes fail for good that trying again is pointless
+	foreignHolder bool          // the holder whose TTL that is uses another library, which notifies nobody of a release
 }
 
 // Error returns one line.
@@ -178,6 +183,7 @@ func (r *request) failureLocked(outcome error) *QuorumError {
 		}
 	}
 	e.fatal = permanent > t.Nodes-t.Quorum()
+	e.describePause(r.lock.now)
 	e.describeHolders(r.refusals, t.Outstanding())
 	return e
 }

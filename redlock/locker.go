@@ -40,7 +40,13 @@ type Locker struct {
 func (l *Locker) now() time.Duration { return l.config.Clock.Elapsed() }
 
 // Format prints the nodes, whatever the verb: fmt must not read what changes.
-func (l *Locker) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "locker on %v", l.nodes) }
+func (l *Locker) Format(f fmt.State, _ rune) {
+	names := make([]string, len(l.nodes))
+	for i, n := range l.nodes {
+		names[i] = n.Name()
+	}
+	_, _ = fmt.Fprintf(f, "locker on %v", names)
+}
 
 // Nodes returns a snapshot of each node. It sends nothing. [pool.Idle]: not used yet; [pool.Suspect]: it fails.
 func (l *Locker) Nodes() []pool.Stat {
@@ -100,6 +106,8 @@ type target struct {
 	config *config.Lock
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
+
+	sawTaken bool // an attempt has found the lock taken
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wait bool) (*Lock, error) {
@@ -109,19 +117,28 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 	}
 	defer l.ops.Done()
 	acquire := l.attemptOnce
-	if wait && t.config.MaxWait > 0 {
-		if err := l.selfWait(ctx, t); err != nil {
-			return l.handOut(nil, t, err)
-		}
-		acquire = l.retry
-		if t.config.MaxWait < config.Unlimited {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, t.config.MaxWait)
-			defer cancel()
-		}
+	if wait && t.config.WaitForGuard {
+		acquire = l.acquireAfterPauses
+	} else if wait {
+		acquire = l.acquireWithinMaxWait
 	}
 	k, err := acquire(ctx, t)
 	return l.handOut(k, t, err)
+}
+
+func (l *Locker) acquireWithinMaxWait(ctx context.Context, t *target) (*Lock, error) {
+	if t.config.MaxWait == 0 {
+		return l.attemptOnce(ctx, t)
+	}
+	if err := l.selfWait(ctx, t); err != nil {
+		return nil, err
+	}
+	if t.config.MaxWait < config.Unlimited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.config.MaxWait)
+		defer cancel()
+	}
+	return l.retry(ctx, t)
 }
 
 // begin begins a method, unless there is a reason to send nothing. Without an error, ops.Done ends the method.
@@ -161,9 +178,8 @@ func (l *Locker) target(ctx context.Context, names []string, opts []LockOption) 
 		}
 		t.config = &own
 	}
-	// Asked for each lock, because a Locker that only looks at locks never uses its defaults.
-	if guard, least := l.config.Node.RestartGuard, max(t.config.TTL, t.config.MinHold); guard != 0 && guard < least {
-		return nil, config.Errorf("WithRestartGuard(%v): shorter than WithTTL or WithMinHold of a lock, %v", guard, least)
+	if err := l.config.CheckGuards(t.config); err != nil {
+		return nil, err
 	}
 	slices.Sort(names) // for Compact, and for callers in one line (see lineKey)
 	t.names = slices.Compact(names)

@@ -60,7 +60,8 @@ func NewWithPools(pools []*redis.Pool, opts ...Option) (*Locker, error) {
 
 // NewWithNodes is [New] for nodes that are each reached in their own way, with their own dialer,
 // certificates or credentials. It refuses the options that set these for all nodes. Timeout, guards,
-// clock, logger and monitor come from the options; the fields of [pool.Config] for them are ignored.
+// key prefix, clock, logger and monitor come from the options;
+// the fields of [pool.Config] for them are ignored, and a guard that is set only there is refused.
 func NewWithNodes(nodes []pool.Config, opts ...Option) (*Locker, error) {
 	c, err := configure(opts)
 	if err != nil {
@@ -68,6 +69,11 @@ func NewWithNodes(nodes []pool.Config, opts ...Option) (*Locker, error) {
 	}
 	if c.Node.Dial != nil || c.Node.TLS != nil || c.Node.Credentials != nil {
 		return nil, config.Errorf("WithDialer, WithTLSConfig and WithCredentials have no effect on clients that are given: set them there")
+	}
+	for i, n := range nodes {
+		if n.RestartGuard > c.Node.RestartGuard || n.FailoverGuard > c.Node.FailoverGuard {
+			return nil, config.Errorf("node %d: set a guard with WithRestartGuard or WithFailoverGuard", i+1)
+		}
 	}
 	return newLocker(c, nodes)
 }
@@ -109,6 +115,7 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 // nodeConfig adds the Locker's settings to how node i is reached.
 func (l *Locker) nodeConfig(i int, c pool.Config) pool.Config {
 	c.Timeout, c.RestartGuard = l.config.Node.Timeout, l.config.Node.RestartGuard
+	c.FailoverGuard, c.KeyPrefix = l.config.Node.FailoverGuard, l.config.KeyPrefix
 	c.Clock, c.Logger, c.Monitor = l.config.Clock, l.config.Logger, nil
 	if len(l.config.Observers) > 0 {
 		c.Monitor = func(change pool.Change) {

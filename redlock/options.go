@@ -165,8 +165,38 @@ func WithNodeTimeout(d time.Duration) Option {
 // maxTTL must be at least the longest TTL, and the longest minimum hold ([WithMinHold]), that any client uses. A lock
 // of this Locker that exceeds it is refused. Default 0: off. Not negative, and 366 days at most. The guard lasts a
 // quarter longer, because clocks run at different rates. It needs INFO: a node that denies it is not used.
+//
+// It misses FLUSHALL, a failover before this process connected, and a failover and back. Behind a proxy
+// that keeps the connection, it misses a restart if another client reloads the scripts first.
+// [WithFailoverGuard] covers all of these.
 func WithRestartGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.RestartGuard = maxTTL })
+}
+
+// WithFailoverGuard keeps one holder at a time on a Redis that can forget locks: in a failover, a
+// restart or FLUSHALL. All clients must use it. maxTTL is as for [WithRestartGuard], which it makes
+// unnecessary. Default 0: off. If the address can lead to the old master for more than two seconds after
+// a failover, as a cached DNS name can, add that time.
+//
+// After each such event, and at the first use of a server, no new lock is granted for
+// 1.25 × (maxTTL + 3 s), from when a client first notices. Locks that the new master has go on being
+// renewed. Acquire and Do wait for the end of the pause, within [WithMaxWait]; a single attempt returns
+// ErrNoQuorum with [QuorumError.Pause]. For scheduled jobs, see [WithWaitForGuard].
+//
+// While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
+// The guard keeps the key "redlock:guard:" plus the key prefix. It does not cover eviction. Where it cannot
+// work, every attempt fails with the reason: without INFO in scripts or a replication id, and on a Redis Cluster.
+func WithFailoverGuard(maxTTL time.Duration) Option {
+	return config.Func(func(c *config.Locker) { c.Node.FailoverGuard = maxTTL })
+}
+
+// WithWaitForGuard makes Acquire and Do wait out a pause of [WithFailoverGuard] beyond [WithMaxWait],
+// which then starts again. The context still ends the wait. Default off.
+//
+// A scheduled job needs it: its wait must be shorter than [WithMinHold], and the pause is always longer.
+// A caller that has found the lock taken does not wait again, so that the job does not run twice.
+func WithWaitForGuard(on bool) LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.WaitForGuard = on })
 }
 
 // WithKeyPrefix sets what is put before each name to make its key. Default none: the name is the key. It must not

@@ -60,8 +60,10 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
 			l.pacer.reachedQuorum()
-			c.met = true
+			c.met, t.sawTaken = true, true
 			c.awaitTurn(ctx, c.nameToQueueFor())
+		case failed.Pause > 0:
+			l.awaitPause(ctx, failed)
 		default:
 			c.awaitNodes(ctx)
 		}
@@ -375,7 +377,7 @@ func behind(delay time.Duration, place scripts.Joined) time.Duration {
 
 // exhausted notes since when there is an outage, and reports whether the attempt that failed was the last.
 func (c *contender) exhausted() bool {
-	now, outage := c.locker.now(), c.last.is(ErrNoQuorum)
+	now, outage := c.locker.now(), c.last.is(ErrNoQuorum) && c.last.Pause == 0
 	switch {
 	case !outage:
 		c.line.outage = 0

@@ -94,6 +94,7 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 		if nodes[i], err = p.Node(i + 1); err != nil {
 			return nil, fmt.Errorf("redsync: node #%d: %w", i, err)
 		}
+		nodes[i].RestartGuard = 0 // does not count; see [redis.Pool]
 	}
 	locker, err := redlock.NewWithNodes(nodes, append([]redlock.Option{compat.WithEvenNodes()}, opts...)...)
 	if err != nil {

@@ -32,6 +32,7 @@ type Lock struct {
 	DriftFactor     float64
 	MinValidity     time.Duration
 	MaxWait         time.Duration
+	WaitForGuard    bool
 	MaxAttempts     int
 	MinDelay        time.Duration
 	MaxDelay        time.Duration

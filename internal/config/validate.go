@@ -45,6 +45,7 @@ func (c *Locker) Validate() error {
 	n := c.Node
 	c.RefuseIf(n.Timeout <= 0 || n.Timeout > clock.Longest, "WithNodeTimeout(%v): not between 1ns and %v", n.Timeout, clock.Longest)
 	c.RefuseIf(n.RestartGuard < 0 || n.RestartGuard > clock.Longest, "WithRestartGuard(%v): not between 0 and %v", n.RestartGuard, clock.Longest)
+	c.RefuseIf(n.FailoverGuard < 0 || n.FailoverGuard > clock.Longest, "WithFailoverGuard(%v): not between 0 and %v", n.FailoverGuard, clock.Longest)
 	if err := c.Lock.Validate(); err != nil {
 		c.errs = append(c.errs, err)
 	}
@@ -91,6 +92,19 @@ func (c *Lock) Validate() error {
 		return Errorf("WithMinHold(%v): longer than WithMaxHold(%v)", c.MinHold, c.MaxHold)
 	case c.MaxHold > 0 && c.MaxHold <= c.MinValidity:
 		return Errorf("WithMaxHold(%v): not longer than the minimum validity %v", c.MaxHold, c.MinValidity)
+	}
+	return nil
+}
+
+// CheckGuards returns an error if a lock could outlast a guard. It is asked for each lock, because a
+// Locker that only looks at locks never uses its defaults.
+func (c *Locker) CheckGuards(lock *Lock) error {
+	const format = "%s(%v): shorter than WithTTL or WithMinHold of a lock, %v"
+	switch n, least := &c.Node, max(lock.TTL, lock.MinHold); {
+	case n.RestartGuard != 0 && n.RestartGuard < least:
+		return Errorf(format, "WithRestartGuard", n.RestartGuard, least)
+	case n.FailoverGuard != 0 && n.FailoverGuard < least:
+		return Errorf(format, "WithFailoverGuard", n.FailoverGuard, least)
 	}
 	return nil
 }

@@ -31,6 +31,9 @@ const (
 	Prolongs                   // it makes keys last longer, and sets none
 )
 
+// SetsKeys reports whether the call can set a key that is free.
+func (c *Call) SetsKeys() bool { return c.Effect == Grants || c.Effect == Restores }
+
 // Fencing is about the fencing counters of the keys. The zero value says that there are none.
 type Fencing struct {
 	// Least is the lowest number that the counters may take: positive and below

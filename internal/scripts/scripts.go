@@ -30,7 +30,7 @@ type Script struct {
 var files embed.FS
 
 // Count is the number of scripts.
-const Count = 8
+const Count = 9
 
 var (
 	all []*Script
@@ -43,6 +43,7 @@ var (
 	inspect = load("inspect")
 	scan    = load("scan")
 	publish = load("publish")
+	guarded = load("guard", "acquire").named("guard")
 )
 
 // comments stay here: each connection loads the scripts.
@@ -59,6 +60,11 @@ func load(names ...string) *Script {
 		s.Name, s.Source = name, s.Source+comments.ReplaceAllString(string(source), "")
 	}
 	all = append(all, s)
+	return s
+}
+
+func (s *Script) named(name string) *Script {
+	s.Name = name
 	return s
 }
 

@@ -32,8 +32,9 @@ type Node struct {
 
 	// life is held by whoever stops or starts the node. It is a channel, not a
 	// mutex, because stopping waits for goroutines.
-	life   chan struct{}
-	closed bool // guarded by life
+	life    chan struct{}
+	closed  bool    // guarded by life
+	lagging replica // guarded by life; nil while the replica keeps up
 
 	// mu guards what follows. It is taken with the mutex of miniredis held, by
 	// the hook and by replies that are written; nothing that could take that
@@ -49,6 +50,8 @@ type Node struct {
 	// that it calls.
 	outer map[*server.Peer]struct{}
 }
+
+var errClosed = errors.New("redlocktest: the cluster is closed")
 
 // portTimeout is how long a node that starts again waits for its port.
 const portTimeout = 30 * time.Second
@@ -112,7 +115,7 @@ func (n *Node) restart(empty bool) error {
 	n.life <- struct{}{}
 	defer func() { <-n.life }()
 	if n.closed {
-		return errors.New("redlocktest: the cluster is closed")
+		return errClosed
 	}
 	n.stop()
 

@@ -1,0 +1,59 @@
+package scripts
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Guard is the failover guard of a server; see lua/guard.lua.
+type Guard struct {
+	KeyPrefix string        // of the locks that it covers
+	Pause     time.Duration // for how long nothing is granted after locks may have been forgotten
+}
+
+func (g Guard) marker() string { return Reserved + "guard:" + g.KeyPrefix }
+
+// Protect returns c under the guard. Only a call that can set a free key changes.
+func (g Guard) Protect(c *Call) *Call {
+	if !c.SetsKeys() {
+		return c
+	}
+	keys := c.Args[0].(int)
+	protected := *c
+	protected.Script = guarded
+	protected.Size += len(g.marker()) + 2*argSize
+	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause)})
+	return &protected
+}
+
+// Check asks for a [GuardState]. It starts the pause if nobody has noticed a failover yet.
+func (g Guard) Check() *Call { return newCall(guarded, []string{g.marker()}, milliseconds(g.Pause)) }
+
+// GuardState is the reply to [Guard.Check].
+type GuardState struct {
+	Left          time.Duration // of the pause; 0 if the server grants locks
+	ReplicationID string
+}
+
+// ParseGuard reads a [GuardState].
+func ParseGuard(reply any) (GuardState, error) {
+	if r, ok := reply.([]any); ok && len(r) == 2 {
+		left, isTime := parseTTL(r[0])
+		if id, isText := r[1].([]byte); isTime && isText {
+			return GuardState{left, string(id)}, nil
+		}
+	}
+	return GuardState{}, unexpected(guarded, reply)
+}
+
+// ParsePaused reads how much of the pause is left from the text of an error reply, if it is about that.
+func ParsePaused(text string) (left time.Duration, paused bool) {
+	number, paused := strings.CutPrefix(strings.TrimPrefix(text, "ERR "), "PAUSED ")
+	ms, err := strconv.ParseInt(number, 10, 64)
+	if !paused || err != nil || ms <= 0 {
+		return 0, false
+	}
+	return parseTTL(ms)
+}

@@ -1,0 +1,87 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// The failover guard has two halves. On the server, a script refuses grants for a pause after locks
+// may have been forgotten. In the client, verify.go keeps grants and renewals from an old master.
+// The pause outlasts every lock that an old master can have granted or renewed.
+
+// addressLag is for how long an address may still lead some clients to the old master after it has
+// led one to the new master. Users add a longer lag to the guard.
+const addressLag = 2 * time.Second
+
+// PausedError is the cause when the failover guard keeps a server from granting locks. It is also
+// [ErrRestarted], since both guards keep a node that may have forgotten locks from voting.
+type PausedError struct {
+	Left time.Duration // until the server grants locks again
+}
+
+func (e *PausedError) Error() string {
+	return fmt.Sprintf("failover guard: the server may have forgotten locks, and grants none for another %v", e.Left)
+}
+
+// Is reports whether target is [ErrRestarted].
+func (e *PausedError) Is(target error) bool { return target == ErrRestarted }
+
+// errNoGuard is permanent.
+var errNoGuard = errors.New("the failover guard cannot work")
+
+func (p *Pool) guard() scripts.Guard {
+	pause := p.config.FailoverGuard + verifiedFor + addressLag
+	// The server's clock may be faster than that of a lock's holder.
+	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4}
+}
+
+// greetGuard checks the guard on a new link. So the pause starts when any client first connects to a
+// new master, and not only when one asks for a lock.
+func (p *Pool) greetGuard(l *link) error {
+	switch {
+	case isReply(l.identity.Err):
+		return fmt.Errorf("%w without INFO: %w", errNoGuard, l.identity.Err)
+	case l.cluster:
+		return fmt.Errorf("%w on a Redis Cluster, where locks move between servers", errNoGuard)
+	}
+	command, args := l.encode(&Call{Script: p.guard().Check()})
+	reply, err := l.do(command, args...)
+	if isReply(err) {
+		return nil // each grant gets the same refusal, while releases may still work
+	} else if err != nil {
+		return err
+	}
+	state, err := scripts.ParseGuard(reply)
+	l.replicationID = state.ReplicationID
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.notePauseLocked(state.Left)
+	return err
+}
+
+// pausedLocked returns a refusal as a [PausedError], if it is the guard's.
+func (p *Pool) pausedLocked(refusal error) error {
+	left, paused := scripts.ParsePaused(replyText(refusal))
+	if !paused || p.config.FailoverGuard == 0 {
+		return refusal
+	}
+	return &PausedError{p.notePauseLocked(left)}
+}
+
+// notePauseLocked reports a pause once, and returns what is left of it. The pool does not enforce
+// the pause: only the server knows whether it has begun again.
+func (p *Pool) notePauseLocked(left time.Duration) time.Duration {
+	left = min(left, p.guard().Pause)
+	if left == 0 {
+		return 0
+	}
+	end := p.config.Clock.Elapsed() + left
+	if p.pauseEnd == 0 || end > p.pauseEnd+verifiedFor { // less than that is the jitter of replies
+		p.reportLocked(Change{Kind: Quarantined, For: left, Err: &PausedError{left}})
+	}
+	p.pauseEnd = end
+	return left
+}

@@ -1,0 +1,144 @@
+package redlock_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+const (
+	guardedTTL = 5 * time.Second
+	guardPause = 10 * time.Second // 1.25 × (guardedTTL + 3 s)
+)
+
+func guardedLocker(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	return coldLocker(t, c, append(opts, redlock.WithTTL(guardedTTL), redlock.WithFailoverGuard(guardedTTL))...)
+}
+
+func TestTheFailoverGuardPausesUntilForgottenLocksHaveExpired(t *testing.T) {
+	for name, forget := range map[string]func(*redlocktest.Node) error{
+		"failover": (*redlocktest.Node).FailOver,
+		"restart":  (*redlocktest.Node).RestartEmpty,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				l := guardedLocker(t, c, redlock.WithFencing(true))
+				_, err := l.Acquire(t.Context(), "first use")
+				require.NoError(t, err)
+				c.Node(0).StopReplication()
+				forgotten := acquired(t, l, job)
+				require.NoError(t, forget(c.Node(0)))
+
+				var log strings.Builder
+				rival := guardedLocker(t, c, redlock.WithFencing(true), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+				_, err = rival.TryAcquire(t.Context(), job)
+				requireOutcome(t, err, redlock.ErrNoQuorum)
+				require.Equal(t, guardPause, requireQuorumError(t, err).Pause)
+				require.ErrorContains(t, err, "for another 10s")
+
+				began := time.Now()
+				k, err := rival.Acquire(t.Context(), job, redlock.WithOutageTolerance(0))
+				require.NoError(t, err, "a pause is no outage")
+				require.InDelta(t, guardPause, time.Since(began), float64(10*time.Millisecond))
+				require.Zero(t, forgotten.Validity())
+				require.Greater(t, k.FencingToken(), forgotten.FencingToken())
+				require.NoError(t, rival.Close())
+				require.Equal(t, 1, strings.Count(log.String(), "failover guard"))
+			})
+		})
+	}
+}
+
+func TestAReplicatedLockSurvivesUnderTheFailoverGuard(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := guardedLocker(t, c)
+		require.NoError(t, l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+			require.NoError(t, c.Node(0).FailOver())
+			_, err := guardedLocker(t, c).TryAcquire(t.Context(), job)
+			requireOutcome(t, err, redlock.ErrTaken)
+			time.Sleep(2 * guardPause)
+			return nil
+		}))
+	})
+}
+
+// The holder keeps a connection to the old master, and cannot reach the new one.
+func TestTheFailoverGuardRenewsNothingOnAnUnverifiedServer(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		tap := newWiretap(c)
+		l := guardedLocker(t, c, redlock.WithDialer(tap.Dial))
+		k, err := l.Acquire(t.Context(), job, redlock.WithAutoRenew(true))
+		require.NoError(t, err)
+		tap.OnDial(func(string) error { return errTest })
+		time.Sleep(guardedTTL + time.Second)
+		requireOutcome(t, k.Err(), redlock.ErrLost)
+		_, err = l.TryAcquire(t.Context(), "other")
+		require.ErrorContains(t, err, "could not verify")
+		tap.OnDial(nil)
+		time.Sleep(time.Second)
+		acquired(t, l, "other")
+	})
+}
+
+func TestTheFailoverGuardRefusesAServerOnWhichItCannotWork(t *testing.T) {
+	for reason, fields := range map[string][2]string{
+		"without INFO":  {},
+		"Redis Cluster": {"redis_version:7.0.15", "\r\nredis_mode:cluster"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			tap := newWiretap(c)
+			tap.OnReply(func(_ string, reply []byte) []byte {
+				return bytes.ReplaceAll(reply, []byte(fields[0]), []byte(fields[1]))
+			})
+			if fields[0] == "" {
+				c.Node(0).SetError("NOPERM no permission", "INFO")
+			}
+			require.Zero(t, took(func() {
+				_, err := guardedLocker(t, c, redlock.WithDialer(tap.Dial)).Acquire(t.Context(), job)
+				require.ErrorContains(t, err, reason)
+			}))
+		})
+	}
+}
+
+func TestAScheduledJobRunsOnceThroughAPause(t *testing.T) {
+	for name, failsAgain := range map[string]bool{"before the job": false, "and while the others wait": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				var runs atomic.Int32
+				var replicas sync.WaitGroup
+				for range 3 {
+					l := guardedLocker(t, c, redlock.WithMaxWait(2*time.Second), redlock.WithMinHold(guardedTTL), redlock.WithWaitForGuard(true))
+					replicas.Go(func() {
+						_ = l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+							time.Sleep(200 * time.Millisecond)
+							if runs.Add(1) == 1 && failsAgain {
+								return c.Node(0).RestartEmpty()
+							}
+							return nil
+						})
+					})
+				}
+				replicas.Wait()
+				require.EqualValues(t, 1, runs.Load())
+			})
+		})
+	}
+}
