@@ -212,7 +212,7 @@ func library(which counted) []string {
 	}
 	var found []string
 	for stack := range strings.SplitSeq(string(buf), "\n\n") {
-		if strings.Contains(stack, "\ncreated by github.com/redquorum/go-redlock/internal/testkit/") {
+		if strings.Contains(stack, "\ngithub.com/redquorum/go-redlock/internal/testkit/") {
 			continue // Proxies and servers are not part of the library.
 		}
 		if which == busy && subscription.MatchString(stack) {
