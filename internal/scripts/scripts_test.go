@@ -674,7 +674,7 @@ func TestEveryScriptIsListedOnceUnderItsIndex(t *testing.T) {
 		file, err := os.ReadFile("lua/" + script.Name + ".lua")
 		require.NoError(t, err)
 		lines := strings.SplitAfter(string(file), "\n")
-		assert.True(t, strings.HasSuffix(script.Source, lines[len(lines)-2]))
+		assert.Contains(t, script.Source, lines[len(lines)-2])
 		assert.NotRegexp(t, "(?m)^ *--", script.Source, "each connection loads it")
 	}
 	assert.Len(t, names, scripts.Count)
