@@ -19,13 +19,16 @@ const defaultPort = "6379"
 // Address is where a node is, with the user and password for it.
 type Address struct {
 	Network  string // "tcp" or "unix"
-	Endpoint string // host:port, or the path of the socket
+	Endpoint string // host:port, the path of the socket, or the Sentinels separated by commas
 	User     string // for AUTH
 	Database int    // for SELECT
 	TLS      bool   // the connection is encrypted
 
+	MasterName string // by which Sentinels know the node; empty without them
+
 	password  secret.Text // empty: no AUTH
 	plaintext bool        // the scheme is redis://, which excludes TLS
+	sentinel  sentinelAccess
 }
 
 // Password returns the password. Printing an Address never shows it.
@@ -38,6 +41,8 @@ func (a Address) String() string {
 		u.Path = fmt.Sprintf("/%d", a.Database)
 	}
 	switch {
+	case a.MasterName != "":
+		return a.sentinelString()
 	case a.Network == "unix":
 		u = url.URL{Scheme: "unix", Path: a.Endpoint}
 		if a.Database != 0 {
@@ -59,6 +64,10 @@ func (a Address) String() string {
 // An IPv6 host stands in brackets. The port of a URL defaults to 6379. The schemes valkey://
 // and valkeys:// mean redis:// and rediss://, and every URL may give its database as ?db=.
 //
+// A master behind Sentinels is "redis+sentinel://[[user]:password@]host[:port],.../name[/database]",
+// or rediss+sentinel:// for TLS. The port defaults to 26379. The user and password are the master's;
+// the parameters sentinel_username, sentinel_password and sentinel_tls apply to the Sentinels.
+//
 // In redis://secret@host, without a colon, secret is the password, as for redis-cli.
 // Errors repeat nothing of s but a host and port. For lists, see [SplitAddresses].
 func ParseAddress(s string) (Address, error) {
@@ -71,6 +80,9 @@ func ParseAddress(s string) (Address, error) {
 
 // parseAddress returns errors of fixed text, which repeat nothing of s.
 func parseAddress(s string) (Address, error) {
+	if m := sentinelURL.FindStringSubmatch(s); m != nil {
+		return parseSentinelURL(m[1], m[2], m[3], m[4])
+	}
 	if strings.Contains(s, "://") {
 		return parseURL(s)
 	}

@@ -60,6 +60,30 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 	return replies, nil
 }
 
+// Connect opens a connection for the caller's own use, logged in and with the pool's bounds on
+// replies. It is closed when ctx ends or the pool is closed.
+func (p *Pool) Connect(ctx context.Context) (redis.Conn, error) {
+	if !p.occupy() {
+		return nil, ErrClosed
+	}
+	defer p.wg.Done()
+	dialing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
+	l, err := p.dialLink(dialing)
+	if err != nil {
+		return nil, err
+	}
+	p.wg.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-p.ctx.Done():
+		}
+		l.cut()
+	})
+	return l.conn, nil
+}
+
 // occupy makes Close wait until the caller calls wg.Done. It returns false if the pool is closed.
 func (p *Pool) occupy() bool {
 	p.mu.Lock()

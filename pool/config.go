@@ -42,6 +42,7 @@ type Config struct {
 	// writes. Dial must return when its context ends: Close waits for it. Default: a [net.Dialer].
 	Dial DialFunc
 	// TLS encrypts every TCP connection. The server name defaults to the host of the address.
+	// VerifyConnection is told that name even if it is an IP address.
 	TLS *tls.Config
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.

@@ -31,6 +31,10 @@ func (p *Pool) open() (*link, error) {
 	if err = l.handshake(); err == nil && p.config.FailoverGuard > 0 {
 		err = p.greetGuard(l)
 	}
+	if errors.Is(err, errSentinel) {
+		group := Address{Endpoint: cmp.Or(p.address.Endpoint, "host:port"), MasterName: "MASTERNAME", TLS: p.config.TLS != nil}
+		err = fmt.Errorf("%w: write %s, with all Sentinels separated by commas", err, group)
+	}
 	if !stop() {
 		err = cmp.Or(err, ctx.Err()) // and the connection has ended, too
 	}
@@ -139,7 +143,7 @@ func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
 	}
 	p.tlsHandshakes.Add(1)
 	defer p.tlsHandshakes.Add(-1)
-	encrypted := tls.Client(conn, p.config.TLS)
+	encrypted := tls.Client(conn, p.tlsConfig(conn))
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -148,4 +152,22 @@ func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	return encrypted, nil
+}
+
+// tlsConfig returns the configuration for conn, with the name that its certificate must have.
+func (p *Pool) tlsConfig(conn net.Conn) *tls.Config {
+	config, server := p.config.TLS.Clone(), p.address.Endpoint
+	if p.address.MasterName != "" {
+		server = conn.RemoteAddr().String()
+	}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(server)
+	}
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			s.ServerName = cmp.Or(s.ServerName, config.ServerName) // Package tls leaves out an IP address.
+			return verify(s)
+		}
+	}
+	return config
 }

@@ -40,7 +40,7 @@ func (timeoutError) Temporary() bool { return true }
 var (
 	errNoConnection  = errors.New("the dialer returned neither a connection nor an error")
 	errNoCredentials = errors.New("no credentials")
-	errSentinel      = errors.New("the server is a Sentinel, which holds no locks: give the address of its master")
+	errSentinel      = errors.New("the server is a Sentinel, which holds no locks")
 )
 
 // errConnectTimeout is ErrTimeout before there was a connection.
@@ -93,6 +93,7 @@ var permanent = []string{
 	"NOGUARD",     // the failover guard cannot work
 	"WRONGTYPE",   // the name is used by something else
 	"ERR unknown command",
+	"ERR No such master", // a Sentinel
 	"ERR invalid password",
 	"ERR Client sent AUTH, but no password is set",
 	"ERR AUTH <password> called without any password", // the same, since 6.0

@@ -3,6 +3,7 @@ package pool
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -13,7 +14,8 @@ var urlStart = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
 
 // SplitAddresses returns the addresses in lists, each of which is one address or several, separated
 // by commas, semicolons or white space. It ignores extra separators and byte order marks. It returns
-// an error unless [ParseAddress] accepts every address. The result includes passwords.
+// an error unless [ParseAddress] accepts every address and no Sentinel group is named twice. The
+// result includes passwords.
 //
 // A separator inside a password or the path of a socket belongs to the address; see
 // https://github.com/redquorum/go-redlock/blob/main/docs/addresses.md.
@@ -27,7 +29,7 @@ func SplitAddresses(lists ...string) ([]string, error) {
 		if list == "" && i < len(lists)-1 {
 			return nil, fmt.Errorf("node %d: the address is empty", len(addrs)+1)
 		}
-		if a, err := parseAddress(list); err == nil && a.Network != "unix" {
+		if a, err := parseAddress(list); err == nil && a.Network != "unix" && a.MasterName == "" {
 			addrs = append(addrs, list) // A name for a custom dialer may contain a semicolon.
 			continue
 		}
@@ -43,9 +45,14 @@ func SplitAddresses(lists ...string) ([]string, error) {
 			return nil, fmt.Errorf("node %d: %w", i+1, errNoScheme)
 		}
 	}
+	parsed := make([]Address, len(addrs))
 	for i, addr := range addrs {
-		if _, err := ParseAddress(addr); err != nil {
+		var err error
+		if parsed[i], err = ParseAddress(addr); err != nil {
 			return nil, fmt.Errorf("node %d: %w", i+1, err)
+		}
+		if first := slices.IndexFunc(parsed[:i], parsed[i].sameGroup); first >= 0 {
+			return nil, fmt.Errorf("nodes %d and %d are the same Sentinel group: list all its Sentinels in one URL", first+1, i+1)
 		}
 	}
 	return addrs, nil
@@ -65,6 +72,9 @@ func addressEnd(list string) int {
 	authority := list[len(scheme):]
 	if i := strings.IndexAny(authority, "/?#"); i >= 0 {
 		authority = authority[:i]
+	}
+	if strings.Contains(strings.ToLower(scheme), "sentinel") {
+		return wordEnd(list, len(scheme)+len(authority))
 	}
 	host := len(scheme) + strings.LastIndexByte(authority, '@') + 1
 	if strings.EqualFold(scheme, "unix://") {

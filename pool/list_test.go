@@ -16,6 +16,7 @@ func TestListsAreSplitBetweenAddressesOnly(t *testing.T) {
 		nil,
 		{"a:1", "[::1]:1", "c:1"},
 		{"a;b:1"},
+		{"redis+sentinel://:p,w@s:1,[::1],t/m?sentinel_password=x", "a:1", "rediss+sentinel://s:1,t/n/2"},
 		{"redis://a", "valkey://b:1/0", "valkeys://c?db=1"},
 		{"redis://:p,w;x@a:1", "b:1", "redis://u:p@,w@c:1"},
 		{"unix:///my dir/a,b;c d:1"},
@@ -61,7 +62,14 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 		{"redis://a:1/0?db=1", "twice"},
 		{"rediss://:HID@a:1?ssl_cert_reqs=none", "--tls-ca"},
 		{"rediss://a:1/#insecure", "--tls-ca"},
-		{"redis+sentinel://s:1/mymaster/0", "Sentinel"},
+		{"redis+sentinel://:HID@s:1,t", "/MASTERNAME"},
+		{"redis+sentinel://u:12/HID@s/m", "%2F"},
+		{"redis+sentinel://s/m&sentinel_password=HID", "/MASTERNAME"},
+		{"redis+sentinel://s/m?password=HID", "sentinel_password"},
+		{"redis+sentinel://s/m?sentinel_tls=HID", "neither true nor false"},
+		{"redis+sentinel://s/m?sentinel_username=HID", "needs sentinel_password"},
+		{"redis+sentinel://s,S:26379/m", "twice"},
+		{"redis+sentinel://s,t/m,redis+sentinel://u,t/m/1", "same Sentinel group"},
 		{"redis://s:1?master_name=m", "Sentinel"},
 		{"redis-sentinel://HID@s:1/0#m", "Sentinel"},
 	} {
@@ -73,7 +81,7 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 
 // Splitting drops nothing but separators, and an address that it returns is not split again.
 func FuzzSplitAddresses(f *testing.F) {
-	for _, s := range []string{"\uFEFFa:1; b:1\r\n", "redis://:p,w@a,b:1", "unix:///a b,c:1 unix:///d"} {
+	for _, s := range []string{"\uFEFFa:1; b:1\r\n", "redis://:p,w@a,b:1", "unix:///a b,c:1 unix:///d", "redis+sentinel://:p@s,t:1/m/1?sentinel_tls=1,a:1"} {
 		f.Add(s)
 	}
 	separators := strings.NewReplacer(",", " ", ";", " ", "\uFEFF", " ")

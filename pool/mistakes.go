@@ -38,8 +38,8 @@ func likelyCause(s string, refusal error) error {
 		return errors.New("contains a line break, perhaps at the end of the password")
 	case !isURL:
 		return causeWithoutScheme(s, refusal)
-	case strings.Contains(scheme, "sentinel"), strings.Contains(rest, "master_name="):
-		return errors.New("a Sentinel URL is not supported: name the master, or use adapters/goredis")
+	case strings.Contains(scheme, "sentinel") && !sentinelURL.MatchString(s), strings.Contains(rest, "master_name="):
+		return errSentinelForm
 	case strings.Contains(rest, "ssl_cert_reqs="), strings.Contains(rest, "skip_verify="), strings.HasSuffix(rest, "#insecure"):
 		return errors.New("a URL cannot configure TLS verification: remove that part, and use WithTLSConfig, or the command's --tls-ca and related flags")
 	case !strings.EqualFold(scheme, "unix") && strings.ContainsAny(userInfo, "/?#"):

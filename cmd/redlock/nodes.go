@@ -150,7 +150,7 @@ func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]str
 		redlock.WithKeyPrefix(prefix),
 		redlock.WithRestartGuard(c.Duration(flagRestartGuard)),
 	)
-	config, err := tlsConfig(c, log, parsed)
+	config, err := tlsConfig(c, log)
 	if config != nil {
 		opts = append(opts, redlock.WithTLSConfig(config))
 	}

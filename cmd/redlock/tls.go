@@ -8,18 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
-
-	"github.com/redquorum/go-redlock/pool"
 )
 
 // tlsConfig returns nil unless a flag asks for more than rediss:// does.
-func tlsConfig(c *cli.Command, log *slog.Logger, addrs []pool.Address) (*tls.Config, error) {
+func tlsConfig(c *cli.Command, log *slog.Logger) (*tls.Config, error) {
 	ca, cert, key := c.String(flagTLSCA), c.String(flagTLSCert), c.String(flagTLSKey)
 	name, insecure := strings.TrimSpace(c.String(flagTLSServerName)), c.Bool(flagTLSInsecure)
 	switch {
@@ -37,15 +32,9 @@ func tlsConfig(c *cli.Command, log *slog.Logger, addrs []pool.Address) (*tls.Con
 		if err != nil {
 			return nil, err
 		}
-		if name == "" && slices.ContainsFunc(addrs, isIP) {
-			// VerifyConnection is not told which IP address was dialed, so only crypto/tls can
-			// match it with the certificate.
-			config.RootCAs = roots()
-		} else {
-			config.InsecureSkipVerify = true // RootCAs cannot change, so VerifyConnection takes over.
-			config.VerifyConnection = func(s tls.ConnectionState) error {
-				return verifyServer(s.PeerCertificates, cmp.Or(name, s.ServerName), roots())
-			}
+		config.InsecureSkipVerify = true // RootCAs cannot change, so VerifyConnection takes over.
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			return verifyServer(s.PeerCertificates, cmp.Or(name, s.ServerName), roots())
 		}
 	}
 	if cert != "" {
@@ -61,12 +50,6 @@ func tlsConfig(c *cli.Command, log *slog.Logger, addrs []pool.Address) (*tls.Con
 		}
 	}
 	return config, nil
-}
-
-func isIP(addr pool.Address) bool {
-	host, _, _ := net.SplitHostPort(addr.Endpoint)
-	_, err := netip.ParseAddr(host)
-	return err == nil
 }
 
 // verifyServer checks the chain and the name of a server, as crypto/tls does.

@@ -31,4 +31,9 @@ type Route interface {
 }
 
 // New returns the node at an address. It does not connect.
-func New(c pool.Config) (Node, error) { return newStandalone(c) }
+func New(c pool.Config) (Node, error) {
+	if master, name, sentinels := c.SplitSentinels(); len(sentinels) > 0 {
+		return newGroup(master, name, sentinels)
+	}
+	return newStandalone(c)
+}

@@ -1,0 +1,150 @@
+package pool
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redquorum/go-redlock/internal/secret"
+)
+
+const (
+	sentinelPort = "26379"
+	sentinelForm = "redis+sentinel://[:PASSWORD@]host:26379,host2:26379/MASTERNAME[/database]"
+)
+
+var (
+	// sentinelURL captures the scheme of the master, the user info, the hosts and the rest. Package
+	// url cannot parse a list of hosts.
+	sentinelURL = regexp.MustCompile(`(?is)^(rediss?|valkeys?)\+sentinel://([^/?#]*@)?([^/?#]*)(.*)$`)
+
+	errSentinelForm = errors.New("write a Sentinel URL as " + sentinelForm)
+)
+
+// sentinelAccess is how to log in to the Sentinels of an address.
+type sentinelAccess struct {
+	user     string
+	password secret.Text
+	tls      bool
+}
+
+// parseSentinelURL takes the parts that sentinelURL captures.
+func parseSentinelURL(scheme, userInfo, hosts, rest string) (Address, error) {
+	a, err := parseURL(scheme + "://" + userInfo + "master")
+	if err != nil {
+		return Address{}, err
+	}
+	u, err := url.Parse("//master" + rest)
+	if err != nil || strings.Contains(rest, "#") {
+		return Address{}, errSentinelForm
+	}
+	name, db, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
+	// The name is shown, so it must not be a misplaced piece of a password or of the query.
+	if name == "" || strings.ContainsAny(name, "@&=,;") || strings.ContainsFunc(name, unprintable) {
+		return Address{}, errSentinelForm
+	}
+	a.MasterName = name
+	if a.Endpoint, err = sentinelEndpoints(hosts); err != nil {
+		return Address{}, err
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return Address{}, errors.New("malformed query")
+	}
+	if a.sentinel, err = parseSentinelAccess(query, a.TLS); err != nil {
+		return Address{}, err
+	}
+	a.Database, err = database(db, url.Values{"db": query["db"]}.Encode())
+	return a, err
+}
+
+// sentinelEndpoints returns a list of hosts in its canonical form: sorted, and with ports.
+func sentinelEndpoints(hosts string) (string, error) {
+	var all []string
+	for host := range strings.SplitSeq(hosts, ",") {
+		host = strings.ReplaceAll(strings.TrimSpace(host), "%25", "%")
+		if strings.Contains(host, ";") {
+			return "", errSentinelForm
+		}
+		if !strings.Contains(host, ":") || strings.HasSuffix(host, "]") {
+			host += ":" + sentinelPort
+		}
+		hostPort, err := endpoint(host)
+		if err != nil {
+			return "", err
+		}
+		if slices.Contains(all, hostPort) {
+			return "", errors.New("a Sentinel is listed twice")
+		}
+		all = append(all, hostPort)
+	}
+	slices.Sort(all)
+	return strings.Join(all, ","), nil
+}
+
+func parseSentinelAccess(query url.Values, masterTLS bool) (sentinelAccess, error) {
+	known := []string{"db", "sentinel_username", "sentinel_password", "sentinel_tls"}
+	for key, values := range query {
+		if !slices.Contains(known, key) || len(values) > 1 {
+			return sentinelAccess{}, errors.New("the query may hold, once each, only " + strings.Join(known, ", "))
+		}
+	}
+	user, password := query.Get("sentinel_username"), query.Get("sentinel_password")
+	if user != "" && password == "" {
+		return sentinelAccess{}, errors.New("sentinel_username needs sentinel_password")
+	}
+	encrypted, err := strconv.ParseBool(cmp.Or(query.Get("sentinel_tls"), strconv.FormatBool(masterTLS)))
+	if err != nil {
+		return sentinelAccess{}, errors.New("sentinel_tls is neither true nor false")
+	}
+	return sentinelAccess{user, secret.New(password), encrypted}, nil
+}
+
+func (a Address) sentinelString() string {
+	prefix, path := "redis+sentinel://", "/"+url.PathEscape(a.MasterName)
+	if a.TLS {
+		prefix = "rediss+sentinel://"
+	}
+	if a.User != "" {
+		prefix += url.User(a.User).String() + "@"
+	}
+	if a.Database != 0 {
+		path += "/" + strconv.Itoa(a.Database)
+	}
+	return prefix + strings.ReplaceAll(a.Endpoint, "%", "%25") + path
+}
+
+// sameGroup reports whether a and b ask one Sentinel for one master.
+func (a Address) sameGroup(b Address) bool {
+	shared := func(s string) bool { return slices.Contains(strings.Split(b.Endpoint, ","), s) }
+	return a.MasterName != "" && a.MasterName == b.MasterName && slices.ContainsFunc(strings.Split(a.Endpoint, ","), shared)
+}
+
+// SplitSentinels divides the configuration of a Sentinel URL into that of the master and those of
+// its Sentinels, which never get the master's credentials. Any other has no Sentinels.
+//
+// The master needs a Dial that finds it. The remote address of its connections names the host whose
+// certificate is expected.
+func (c Config) SplitSentinels() (master Config, name string, sentinels []Config) {
+	a, err := parseAddress(c.Address)
+	if err != nil || a.MasterName == "" || c.Redigo != nil {
+		return c, "", nil
+	}
+	for host := range strings.SplitSeq(a.Endpoint, ",") {
+		s := Config{Dial: c.Dial, Timeout: c.Timeout, Clock: c.Clock, Logger: c.Logger}
+		u := url.URL{Scheme: "redis", Host: host, User: url.UserPassword(a.sentinel.user, a.sentinel.password.Reveal())}
+		if a.sentinel.tls {
+			u.Scheme, s.TLS = "rediss", c.TLS
+		}
+		s.Address = u.String()
+		sentinels = append(sentinels, s)
+	}
+	if a.sentinel.tls && !a.TLS {
+		c.TLS = nil // It is meant for the Sentinels alone.
+	}
+	return c, a.MasterName, sentinels
+}
