@@ -34,8 +34,11 @@ var errNoGuard = errors.New("the failover guard cannot work")
 
 func (p *Pool) guard() scripts.Guard {
 	pause := p.config.FailoverGuard + verifiedFor + addressLag
+	// An old master misses the renewals on the new one. It must keep the key for as long as a rival's
+	// attempt can still reach it.
+	linger := addressLag + verifiedFor + p.config.Timeout
 	// The server's clock may be faster than that of a lock's holder.
-	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4}
+	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
 }
 
 // greetGuard checks the guard on a new link. So the pause starts when any client first connects to a

@@ -107,7 +107,7 @@ type target struct {
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
 
-	sawTaken bool // an attempt has found the lock taken
+	sawTaken bool // the caller, or one ahead of it in its line, has found the lock taken
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wait bool) (*Lock, error) {

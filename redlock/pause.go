@@ -25,12 +25,45 @@ func (e *QuorumError) describePause(now time.Duration) {
 }
 
 // pauseRetry is how often a waiter retries during a pause. Failed nodes may return before it ends.
-const pauseRetry = time.Second
+// A rival may then run the job, and its minimum hold must not fit between two attempts.
+func (t *target) pauseRetry() time.Duration {
+	if t.config.MinHold == 0 {
+		return time.Second
+	}
+	return min(time.Second, max(t.config.MinHold/2, DefaultMinRetryDelay))
+}
 
 // awaitPause waits until the next attempt is due after one that has met a pause.
-func (l *Locker) awaitPause(ctx context.Context, failed *QuorumError) {
-	l.await(ctx, nil, time.After(min(failed.Pause, pauseRetry)))
+func (l *Locker) awaitPause(ctx context.Context, t *target, failed *QuorumError) {
+	l.await(ctx, nil, time.After(min(failed.Pause, t.pauseRetry())))
 	l.awaitRetry(ctx)
+}
+
+// note records what the head has met, for the callers behind it.
+func (l *line) note(last *QuorumError, now time.Duration) {
+	if last.is(ErrTaken) {
+		l.takenAt.Store(int64(max(now, 1)))
+	}
+	l.last.Store(last)
+}
+
+// learnFrom notes whether the lock was taken during the call. Only the head of a line sees that itself.
+func (t *target) learnFrom(l *line) {
+	t.sawTaken = t.sawTaken || time.Duration(l.takenAt.Load()) >= max(t.asked, 1)
+}
+
+// watchPause makes attempts until end, or until the lock is taken. It returns the lock, or
+// [ErrTaken], or neither.
+func (l *Locker) watchPause(ctx context.Context, t *target, end time.Duration) (*Lock, error) {
+	for {
+		l.await(ctx, nil, time.After(min(end-l.now(), t.pauseRetry())))
+		if l.now() >= end || ctx.Err() != nil || l.isClosed() {
+			return nil, nil
+		}
+		if k, err := l.attemptOnce(ctx, t); err == nil || errors.Is(err, ErrTaken) {
+			return k, err
+		}
+	}
 }
 
 // acquireAfterPauses implements [WithWaitForGuard]: a wait that a pause has used up starts again
@@ -43,7 +76,9 @@ func (l *Locker) acquireAfterPauses(ctx context.Context, t *target) (*Lock, erro
 		if !errors.As(err, &failed) || failed.Pause == 0 || t.sawTaken || ctx.Err() != nil {
 			return k, err
 		}
-		l.await(ctx, nil, time.After(failed.pauseEnd-l.now()))
+		if k, err := l.watchPause(ctx, t, failed.pauseEnd); k != nil || err != nil {
+			return k, err
+		}
 		if ctx.Err() != nil || l.isClosed() {
 			return nil, l.interrupted(ctx, t, failed)
 		}

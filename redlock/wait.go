@@ -28,6 +28,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
 	}
 	line, first := l.lines.join(ctx, key, l.ops.Closing.Done())
+	defer t.learnFrom(line)
 	if !first {
 		return nil, l.gaveUp(ctx, t, line, nil)
 	}
@@ -53,17 +54,17 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 			return nil, l.gaveUp(ctx, t, line, failed)
 		}
 		c.last, c.took = failed, l.now()-k.attempt.began
-		line.last.Store(failed)
+		line.note(failed, l.now())
 		c.attempts++
 		switch {
 		case c.exhausted(), attempt == t.config.MaxAttempts:
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
 			l.pacer.reachedQuorum()
-			c.met, t.sawTaken = true, true
+			c.met = true
 			c.awaitTurn(ctx, c.nameToQueueFor())
 		case failed.Pause > 0:
-			l.awaitPause(ctx, failed)
+			l.awaitPause(ctx, t, failed)
 		default:
 			c.awaitNodes(ctx)
 		}
@@ -203,7 +204,7 @@ func (c *contender) won(k *Lock) {
 	c.line.outage = 0
 	here := c.locker.heldBy(c.target, c.names, c.config.TTL) // for those who give up before the next has asked
 	here.Refused = 0
-	c.line.last.Store(here)
+	c.line.note(here, c.locker.now())
 	if c.met {
 		k.waited, k.waitedFor = max(k.attempt.began-c.asked, 1), c.wanted
 	}
@@ -265,7 +266,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string) {
 				c.met = true // somebody is before us, or on the way, or has the lock
 				if c.last == nil && (n.place.Left > 0 || n.place.Before > 0) {
 					c.last = l.heldBy(c.target, []string{name}, n.place.Left)
-					c.line.last.Store(c.last)
+					c.line.note(c.last, c.locker.now())
 				}
 				timer.Reset(c.pause(ctx, delay, quiet, n.place))
 			case n.failed && w.node == l.queueNode(key):

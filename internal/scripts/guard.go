@@ -11,12 +11,14 @@ import (
 type Guard struct {
 	KeyPrefix string        // of the locks that it covers
 	Pause     time.Duration // for how long nothing is granted after locks may have been forgotten
+	Linger    time.Duration // for how long a key outlasts its lock, unless it is released
 }
 
 func (g Guard) marker() string { return Reserved + "guard:" + g.KeyPrefix }
 
-// Protect returns c under the guard. Only a call that can set a free key changes.
+// Protect returns c under the guard. Only a call with an [Effect] changes.
 func (g Guard) Protect(c *Call) *Call {
+	c = g.lingering(c)
 	if !c.SetsKeys() {
 		return c
 	}
@@ -26,6 +28,28 @@ func (g Guard) Protect(c *Call) *Call {
 	protected.Size += len(g.marker()) + 2*argSize
 	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause)})
 	return &protected
+}
+
+// lingering adds g.Linger to the TTL that c gives its keys, if it gives one. A key that only
+// lingers cannot be prolonged: an old master may be about to drop its copy.
+func (g Guard) lingering(c *Call) *Call {
+	if c.Effect == 0 {
+		return c
+	}
+	at := c.Args[0].(int) + 2 // behind the keys and the token
+	longer := *c
+	longer.Args = slices.Clone(c.Args)
+	if ttl := c.Args[at].(int64); ttl > 0 {
+		longer.Args[at] = ttl + milliseconds(g.Linger)
+	}
+	if c.Effect == Prolongs {
+		if at == len(c.Args)-1 {
+			longer.Args = append(longer.Args, "") // no fencing
+		}
+		longer.Args = append(longer.Args, milliseconds(g.Linger))
+		longer.Size += 2 * argSize
+	}
+	return &longer
 }
 
 // Check asks for a [GuardState]. It starts the pause if nobody has noticed a failover yet.

@@ -3,11 +3,68 @@ package scripts_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
+
+func TestTheGuardRefusesAnUnfitServerAndWritesNothing(t *testing.T) {
+	onNodes(t, func(n *node) {
+		n = n.forTest(n.t)
+		call := scripts.Guard{KeyPrefix: n.prefix}.Protect(scripts.Acquire(n.keys("a"), "token", time.Hour, scripts.Fencing{}))
+		n.names[call.Args[2].(string)] = "marker"
+		for info, want := range map[string]string{
+			`{err = 'denied'}`:                 "NOGUARD the failover guard cannot work: scripts may not call INFO",
+			`'role:master'`:                    "no replication id",
+			`'role:master master_replid:0000'`: "no replication id",
+			`'role:slave master_replid:12ab'`:  "READONLY",
+		} {
+			source := strings.Replace(call.Script.Source, "redis.pcall('INFO', 'replication')", info, 1)
+			_, err := n.conn.Do("EVAL", append([]any{source}, call.Args...)...)
+			require.ErrorContains(n.t, err, want)
+		}
+		if n.embedded == nil {
+			_, err := n.eval(n.login("~*", "+@all", "-info"), call)
+			require.ErrorContains(n.t, err, "scripts may not call INFO")
+		}
+		require.Empty(n.t, n.state())
+	})
+}
+
+func TestAMarkerFromTheFuturePausesNoLongerThanUsual(t *testing.T) {
+	onNodes(t, func(n *node) {
+		n = n.forTest(n.t)
+		call := scripts.Guard{KeyPrefix: n.prefix, Pause: time.Hour}.Check()
+		n.names[call.Key] = "marker"
+		check := func() scripts.GuardState {
+			reply, err := n.eval(n.conn, call)
+			require.NoError(n.t, err)
+			state, err := scripts.ParseGuard(reply)
+			require.NoError(n.t, err)
+			return state
+		}
+		future := check().ReplicationID + " 99999999999999"
+		n.do("SET", call.Key, future)
+		require.Equal(n.t, time.Hour, check().Left)
+		require.NotContains(n.t, n.state()["marker"], future)
+	})
+}
+
+func TestAKeyOutlastsItsLockButIsNotProlongedThen(t *testing.T) {
+	guarded := func(build func([]string, string, time.Duration, scripts.Fencing) *scripts.Call) func(func(...string) []string) *scripts.Call {
+		return func(keys func(...string) []string) *scripts.Call {
+			return scripts.Guard{Linger: time.Hour}.Protect(build(keys("a"), "me", 2*time.Hour, scripts.Fencing{}))
+		}
+	}
+	held, lingering := map[string]string{"a": "me for 2h0m0s"}, map[string]string{"a": "me for 30m0s"}
+	play(t, []scene{
+		{name: "in time", given: held, call: guarded(scripts.Renew), want: scripts.Ours, then: map[string]string{"a": "me for 3h0m0s"}},
+		{name: "renewed late", given: lingering, call: guarded(scripts.Renew), want: scripts.Missing},
+		{name: "resumed late", given: lingering, call: guarded(scripts.AcquireAgain), want: scripts.Acquired{Held: []int{0}}},
+	})
+}
 
 func FuzzParsePaused(f *testing.F) {
 	for _, text := range []string{"PAUSED 100", "ERR PAUSED 1", "PAUSED -1", "PAUSED 9223372036854775807", "12"} {

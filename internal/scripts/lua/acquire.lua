@@ -4,6 +4,7 @@
 -- ARGV  1 token, 2 TTL in ms, 3 (optional) the least fencing number to give (0: no fencing), 4 TTL of the counters in ms,
 --       5 (optional) 'again': only if every key holds the token already,
 --                    'new': only if none does
+--       6 (optional) the ms for which a key outlasts its lock; with less left, it counts as missing
 -- Reply granted: the integer fencing counter, 0 without fencing
 --       refused: an array: the longest remaining TTL of a holder in ms (-1: one
 --       never ends), the label of a holder, or nil if one uses another library,
@@ -27,6 +28,7 @@ if least > 0 then n = n / 2 end
 local held, longest, owner, kept = {}, 0, '', {}
 for i = 1, n do
   local holder = redis.call('GET', KEYS[i])
+  if ARGV[6] and holder == token and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[6]) then holder = false end
   if holder == token and only ~= 'new' then
     kept[i] = redis.call('PTTL', KEYS[i]) >= ttl
   elseif holder or only == 'again' then

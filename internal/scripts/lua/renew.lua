@@ -1,16 +1,18 @@
 -- renew: begin the TTL anew, only if every key holds the token.
 --
 -- KEYS  the lock keys; with fencing, as many counter keys behind them
--- ARGV  1 token, 2 TTL in ms (0: only check, and change nothing), 3 (with fencing) TTL of the counters in ms
+-- ARGV  1 token, 2 TTL in ms (0: only check, and change nothing), 3 (with fencing, or else empty) TTL of the counters in ms
+--       4 (optional) the ms for which a key outlasts its lock; with less left, it counts as missing
 -- Reply 1 renewed, 0 a key is missing, -1 a key holds something else
 --
 -- PEXPIRE rather than SET: it works on a node that is out of memory. A TTL is
 -- never shortened: a renewal that arrives late must not undo a later one.
 
 local token, n, missing = ARGV[1], #KEYS, false
-if ARGV[3] then n = n / 2 end
+if ARGV[3] and ARGV[3] ~= '' then n = n / 2 end
 for i = 1, n do
   local holder = redis.call('GET', KEYS[i])
+  if ARGV[4] and holder == token and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[4]) then holder = false end
   if not holder then
     missing = true
   elseif holder ~= token then

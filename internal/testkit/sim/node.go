@@ -28,26 +28,31 @@ type Cluster struct {
 func NewCluster(n int, seed uint64) *Cluster {
 	c := &Cluster{byAddr: make(map[string]*Node, n), seed: seed}
 	for i := range n {
-		node := &Node{
-			number: i,
-			addr:   fmt.Sprintf("node%d:6379", i+1),
-			seed:   seed,
-			store:  NewStore(),
-			up:     true,
-			start:  time.Now(),
-			conns:  make(map[*conn]struct{}),
-			dialed: make(map[int]uint64),
-			apart:  make(map[int]bool),
-			paused: make(map[int]bool),
-			trips:  make(map[int]time.Duration),
-		}
-		node.random = rand.New(rand.NewPCG(seed, uint64(i)))
-		node.store.offset = time.Duration(node.random.Int64N(int64(time.Second)))
-		node.store.Publish = node.announceLocked
+		node := newNode(i, fmt.Sprintf("node%d:6379", i+1), seed)
 		c.nodes = append(c.nodes, node)
 		c.byAddr[node.addr] = node
 	}
 	return c
+}
+
+func newNode(i int, addr string, seed uint64) *Node {
+	node := &Node{
+		number: i,
+		addr:   addr,
+		seed:   seed,
+		store:  NewStore(),
+		up:     true,
+		start:  time.Now(),
+		conns:  make(map[*conn]struct{}),
+		dialed: make(map[int]uint64),
+		apart:  make(map[int]bool),
+		paused: make(map[int]bool),
+		trips:  make(map[int]time.Duration),
+	}
+	node.random = rand.New(rand.NewPCG(seed, uint64(i)))
+	node.store.offset = time.Duration(node.random.Int64N(int64(time.Second)))
+	node.store.Publish = node.announceLocked
+	return node
 }
 
 // Len returns the number of nodes.
@@ -222,6 +227,7 @@ func (n *Node) Start(forget func(*Store)) {
 		n.start = n.start.Add(time.Hour)
 	}
 	n.starts++
+	n.store.ReplicationID += "r"
 	if forget != nil {
 		forget(n.store)
 	}

@@ -25,6 +25,8 @@ type Store struct {
 	// queues are the waiters for each key, the first first. They are lost with the process.
 	queues map[string][]waiter
 	called map[string]call // the last for each key
+	// ReplicationID changes with every restart and promotion.
+	ReplicationID string
 	// Publish hears what the scripts announce, and returns how many clients do. An empty message only counts them.
 	Publish func(channel, message string) int
 }
@@ -49,7 +51,7 @@ type entry struct {
 // NewStore returns an empty Store whose clock shows the right time.
 func NewStore() *Store {
 	return &Store{
-		keys: make(map[string]entry), origin: time.Now(), rate: 1,
+		keys: make(map[string]entry), origin: time.Now(), rate: 1, ReplicationID: "1",
 		queues: make(map[string][]waiter), called: make(map[string]call), Publish: func(string, string) int { return 0 },
 	}
 }
@@ -72,6 +74,8 @@ func (s *Store) Run(script *scripts.Script, keys, args []string) any {
 	switch script.Name {
 	case "acquire":
 		return s.acquire(keys, args)
+	case "guard":
+		return s.guard(keys, args)
 	case "renew":
 		return s.renew(keys, args)
 	case "release":
@@ -172,12 +176,46 @@ func (s *Store) find(key string) (entry, bool) {
 	return e, ok
 }
 
+// findLock is find, but misses a key of the caller's with less left than args[linger], if that is given.
+func (s *Store) findLock(key string, args []string, linger int) (entry, bool) {
+	e, ok := s.find(key)
+	return e, ok && (len(args) <= linger || e.value != args[0] || s.pttl(e) >= integer(args[linger]))
+}
+
 // pttl is PTTL: milliseconds, -1 for a key that does not expire.
 func (s *Store) pttl(e entry) int64 {
 	if e.ends.IsZero() {
 		return -1
 	}
 	return int64(float64(time.Until(e.ends)) * s.rate / float64(time.Millisecond))
+}
+
+func (s *Store) guard(keys, args []string) any {
+	marker, pause := keys[len(keys)-1], integer(args[len(args)-1])
+	keys, args = keys[:len(keys)-1], args[:len(args)-1]
+	now := s.clock(time.Now()).UnixMilli()
+	seen, since, _ := strings.Cut(s.keys[marker].value, " ")
+	if seen != s.ReplicationID || integer(since) < 0 || integer(since) > now {
+		since = strconv.FormatInt(now, 10)
+		s.Set(marker, s.ReplicationID+" "+since, 0)
+	}
+	left := max(integer(since)+pause-now, 0)
+	if len(keys) == 0 {
+		return []any{left, []byte(s.ReplicationID)}
+	}
+	locks := keys
+	if len(args) > 2 && integer(args[2]) > 0 {
+		locks = keys[:len(keys)/2]
+	}
+	for _, key := range locks {
+		switch e, ok := s.find(key); {
+		case e.list:
+			return wrongType
+		case left > 0 && (!ok || e.value == args[0]):
+			return Failure("PAUSED " + strconv.FormatInt(left, 10))
+		}
+	}
+	return s.acquire(keys, args)
 }
 
 func (s *Store) acquire(keys, args []string) any {
@@ -192,7 +230,7 @@ func (s *Store) acquire(keys, args []string) any {
 	var held []any
 	longest, owner, kept := int64(0), any([]byte{}), make([]bool, n)
 	for i, key := range keys[:n] {
-		e, ok := s.find(key)
+		e, ok := s.findLock(key, args, 5)
 		switch {
 		case e.list:
 			return wrongType
@@ -262,11 +300,11 @@ const base64url = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012345678
 
 func (s *Store) renew(keys, args []string) any {
 	token, n, missing := args[0], len(keys), false
-	if len(args) > 2 {
+	if len(args) > 2 && args[2] != "" {
 		n /= 2 // the rest are counters
 	}
 	for _, key := range keys[:n] {
-		switch e, ok := s.find(key); {
+		switch e, ok := s.findLock(key, args, 3); {
 		case e.list:
 			return wrongType
 		case !ok:

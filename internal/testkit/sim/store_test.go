@@ -34,7 +34,7 @@ func TestAStoreDoesWhatTheLuaDoes(t *testing.T) {
 				for _, kind := range []string{
 					"acquire 0", "acquire 3", "acquire refused", "acquire ERR fe",
 					"renew -1", "renew 0", "renew 1", "release 0", "release 1", "release 2",
-					"confirm 0", "confirm 1",
+					"confirm 0", "confirm 1", "guard 0", "guard refused", "guard PAUSED",
 				} {
 					for more := 0; p.replies[kind] == 0; more++ {
 						require.Less(t, more, 15_000, "%s was never seen, but %v", kind, p.replies)
@@ -211,6 +211,9 @@ func (p *pair) call() {
 		}
 	case 8, 9:
 		call = scripts.Confirm(keys, token, scripts.Fencing{Least: number, TTL: p.ttl()})
+	}
+	if r.IntN(3) == 0 {
+		call = scripts.Guard{Pause: 20 * time.Millisecond, Linger: p.ttl() / 4}.Protect(call)
 	}
 	var text []string
 	for _, arg := range call.Args {

@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"context"
+	"maps"
+	"net"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// A Pair is a master and its replica behind one address. A master that is replaced is not told: it
+// keeps its connections and serves them. It catches up just before it is promoted again.
+type Pair struct {
+	mu            sync.Mutex // guards what follows
+	master, other *Node
+	lagging       map[string]entry // what the replica has; nil while it keeps up
+	promotions    int
+	staleUntil    []time.Time // by client: until when the address leads to the old master
+}
+
+// NewPair gives the i-th node a replica. Clients must connect with [Pair.Dial].
+func (c *Cluster) NewPair(i int) *Pair {
+	return &Pair{master: c.nodes[i], other: newNode(c.Len()+i, c.nodes[i].addr, c.seed)}
+}
+
+// Dial connects a client to the server to which the address leads it.
+func (p *Pair) Dial(ctx context.Context, client int) (net.Conn, error) {
+	p.mu.Lock()
+	n := p.master
+	if client < len(p.staleUntil) && time.Now().Before(p.staleUntil[client]) {
+		n = p.other
+	}
+	p.mu.Unlock()
+	return n.dial(ctx, client)
+}
+
+// Master returns the server that was promoted last.
+func (p *Pair) Master() *Node {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.master
+}
+
+// Lag makes the replica miss all writes until it is promoted.
+func (p *Pair) Lag() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lagging == nil {
+		p.master.Store(func(s *Store) { p.lagging = maps.Clone(s.keys) })
+	}
+}
+
+// Promote makes the replica the master. Client i is led to the old one until staleUntil[i].
+func (p *Pair) Promote(staleUntil []time.Time) {
+	p.Lag()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.promotions++
+	p.other.Store(func(s *Store) {
+		s.Flush()
+		s.keys, s.ReplicationID = p.lagging, "p"+strconv.Itoa(p.promotions)
+	})
+	p.master, p.other, p.lagging, p.staleUntil = p.other, p.master, nil, staleUntil
+}
+
+// Flush is FLUSHALL.
+func (s *Store) Flush() {
+	s.Forget()
+	clear(s.keys)
+}

@@ -1,0 +1,139 @@
+package sim_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+func TestOneHolderThroughPromotions(t *testing.T) {
+	s := newSearch(t, 240, func(seed uint64) *record { return playPromotions(seed, promotionTTL) })
+	s.require(t, s.run(t))
+	if *histories == 0 {
+		for _, what := range []string{"acquired", "promotion", "lag", "FLUSHALL", "new process"} {
+			require.Greater(t, s.counts[what], s.counts["histories"]/10, what)
+		}
+	}
+}
+
+func TestPromotionsWithoutTheGuardAreFoundOut(t *testing.T) {
+	s := newSearch(t, 400, func(seed uint64) *record { return playPromotions(seed, 0).only(regexp.MustCompile("two holders")) })
+	require.NotNil(t, s.run(t))
+}
+
+const (
+	promotionTTL     = 1500 * time.Millisecond // short enough to end on an old master that clients still reach
+	promotionClients = 3
+	addressLag       = 2 * time.Second // the most that the guard allows for
+)
+
+// promotions is a history of one lock on replicated nodes.
+type promotions struct {
+	record
+	addrs []string
+	pairs map[string]*sim.Pair
+	guard time.Duration
+	last  *redlock.Lock // guarded by mu
+}
+
+func playPromotions(seed uint64, guard time.Duration) *record {
+	cluster := sim.NewCluster(1+2*int(seed%2), seed)
+	h := &promotions{record: newRecord(seed), addrs: cluster.Addrs(), pairs: map[string]*sim.Pair{}, guard: guard}
+	for i, addr := range h.addrs {
+		h.pairs[addr] = cluster.NewPair(i)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var clients sync.WaitGroup
+	for client := range promotionClients {
+		clients.Go(func() {
+			for r := rand.New(rand.NewPCG(seed, uint64(client))); ctx.Err() == nil; {
+				h.runProcess(ctx, r, client)
+			}
+		})
+	}
+	r := rand.New(rand.NewPCG(seed, promotionClients))
+	time.Sleep(5 * time.Second) // most of the pause at the first use
+	for range 4 {
+		time.Sleep(between(r, addressLag, 10*time.Second))
+		h.accident(r)
+	}
+	time.Sleep(10 * time.Second)
+	cancel()
+	clients.Wait()
+	time.Sleep(time.Second) // for packets that are on their way
+	return &h.record
+}
+
+// accident strikes most nodes at once, since a quorum hides what happens to one.
+func (h *promotions) accident(r *rand.Rand) {
+	var staleUntil []time.Time
+	for range promotionClients {
+		staleUntil = append(staleUntil, time.Now().Add(time.Duration(r.IntN(2))*addressLag))
+	}
+	for _, addr := range h.addrs {
+		p := h.pairs[addr]
+		what := pick(r, []string{"promotion", "promotion", "promotion", "promotion", "lag", "FLUSHALL", "restart"})
+		h.log("node", "%s: %s", addr, what)
+		h.count(what)
+		switch what {
+		case "promotion":
+			p.Promote(staleUntil)
+		case "lag":
+			p.Lag()
+		case "FLUSHALL":
+			p.Master().Store((*sim.Store).Flush)
+		case "restart":
+			p.Master().Stop()
+			p.Master().Start((*sim.Store).Forget)
+		}
+	}
+}
+
+// runProcess takes the lock a few times, with a Locker that knows nothing of the past.
+func (h *promotions) runProcess(ctx context.Context, r *rand.Rand, client int) {
+	l, err := redlock.New(h.addrs, redlock.WithTTL(promotionTTL), redlock.WithFailoverGuard(h.guard),
+		redlock.WithNodeTimeout(200*time.Millisecond), redlock.WithFencing(true), redlock.WithAutoRenew(true),
+		redlock.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) { return h.pairs[addr].Dial(ctx, client) }))
+	if err != nil {
+		panic(err)
+	}
+	defer func() { _ = l.Close() }()
+	h.count("new process")
+	for range 1 + r.IntN(4) {
+		k, err := l.Acquire(ctx, "a")
+		if err != nil {
+			time.Sleep(100 * time.Millisecond)
+			continue
+		}
+		h.acquired(client, k)
+		select {
+		case <-k.Done():
+		case <-time.After(between(r, time.Millisecond, 8*time.Second)):
+		}
+		h.log("client", "%d released: %v", client+1, k.Release(context.WithoutCancel(ctx)))
+	}
+}
+
+func (h *promotions) acquired(client int, k *redlock.Lock) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.counts["acquired"]++
+	h.logLocked("client", "%d acquired number %d", client+1, k.FencingToken())
+	switch {
+	case h.last == nil:
+	case h.last.Validity() > 0:
+		h.violatedLocked("two holders: the other for %v more", h.last.Validity())
+	case k.FencingToken() <= h.last.FencingToken():
+		h.violatedLocked("number %d after %d", k.FencingToken(), h.last.FencingToken())
+	}
+	h.last = k
+}
