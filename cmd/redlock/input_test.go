@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v3"
 
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -113,7 +112,7 @@ func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
 	old := saveCertificate(t, path)
 	c := &cli.Command{Flags: nodeFlags(), Writer: io.Discard}
 	require.NoError(t, c.Run(t.Context(), []string{"redlock", "--tls-ca", path, "--tls-cert", path}))
-	config, err := tlsConfig(c, slog.Default(), []pool.Address{{Endpoint: "node:1"}})
+	config, err := tlsConfig(c, slog.Default())
 	require.NoError(t, err)
 	verify := func(name string, chain ...*x509.Certificate) error {
 		return config.VerifyConnection(tls.ConnectionState{ServerName: name, PeerCertificates: chain})
@@ -129,11 +128,6 @@ func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
 	})
 	require.NoError(t, err)
 	assert.Equal(t, [][]byte{renewed.Raw}, pair.Certificate)
-
-	config, err = tlsConfig(c, slog.Default(), []pool.Address{{Endpoint: "127.0.0.1:1"}})
-	require.NoError(t, err)
-	assert.False(t, config.InsecureSkipVerify)
-	assert.NotNil(t, config.RootCAs)
 }
 
 func FuzzADayAddsTwentyFourHours(f *testing.F) {

@@ -42,8 +42,18 @@ type masterConn struct {
 
 func (c masterConn) RemoteAddr() net.Addr { return c.master }
 
-// NetConn lets the pool reach the socket, as it does below TLS.
-func (c masterConn) NetConn() net.Conn { return c.Conn }
+// Close discards unsent data, as the pool does with a socket that it can see: old commands should
+// not arrive later.
+func (c masterConn) Close() error {
+	conn := c.Conn
+	if layered, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = layered.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // Closing is what matters.
+	}
+	return conn.Close()
+}
 
 func newGroup(c pool.Config, name string, sentinels []pool.Config) (Node, error) {
 	g := &group{masterName: name, dial: c.Dial, timeout: c.Timeout, guarded: c.FailoverGuard > 0}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -52,19 +51,22 @@ func (s *sentinel) ask(unwanted <-chan struct{}) answer {
 		}
 	}
 	if a.err != nil {
-		a.err = fmt.Errorf("asking Sentinel %s: %w%s", s.server.Host(), secret.Cleaned(a.err), hint(a.err))
+		a.err = fmt.Errorf("asking Sentinel %s: %w", s.server.Host(), explained(a.err))
 	}
 	return a
 }
 
-func hint(err error) string {
+// explained adds advice to a refusal.
+func explained(err error) error {
+	const unknown = "ERR unknown command"
 	switch text := err.Error(); {
 	case strings.HasPrefix(text, "NOAUTH"), strings.HasPrefix(text, "WRONGPASS"):
-		return " (check sentinel_username and sentinel_password in the URL)"
-	case strings.HasPrefix(text, "ERR unknown command"):
-		return " (check whether it is a Sentinel)"
+		return fmt.Errorf("%w (check sentinel_username and sentinel_password in the URL)", err)
+	case strings.HasPrefix(text, unknown):
+		// With a command's name in it, secret.Cleaned would reduce the group's error to this reply.
+		return redis.Error(unknown + ": check whether it is a Sentinel")
 	}
-	return ""
+	return err
 }
 
 func (s *sentinel) connect() error {

@@ -57,7 +57,7 @@ func TestMistakesAboutSentinelsAreNamedWithoutSecrets(t *testing.T) {
 		url + "/locks?sentinel_password=HID2":          "sentinel_password",
 		url + "/other?sentinel_password=HID":           "No such master",
 		"redis://:HID@" + s.Addr():                     url + "/MASTERNAME",
-		"redis+sentinel://" + m.Addr() + "/locks":      "unknown command",
+		"redis+sentinel://" + m.Addr() + "/locks":      "whether it is a Sentinel",
 	} {
 		l := locker(t, addr)
 		_, err := l.TryAcquire(t.Context(), "a")

@@ -1,0 +1,150 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+const (
+	dead   = "dead"
+	hung   = ""
+	denied = "-NOAUTH no\r\n"
+)
+
+// names returns a Sentinel's replies to one question.
+func names(host string, epoch int) string {
+	return fmt.Sprintf("*2\r\n$12\r\nconfig-epoch\r\n$%d\r\n%d\r\n*2\r\n+%s\r\n+1\r\n", len(strconv.Itoa(epoch)), epoch, host)
+}
+
+type fakeGroup struct {
+	*group
+	dials, questions atomic.Int32
+}
+
+// fake returns a group whose Sentinels reply in the given order, a millisecond apart.
+func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
+	t.Helper()
+	f := new(fakeGroup)
+	dial := func(_ context.Context, _, addr string) (net.Conn, error) {
+		f.dials.Add(1)
+		i, _ := strconv.Atoi(strings.TrimPrefix(addr, "s:"))
+		if replies[i-1] == dead {
+			return nil, io.ErrClosedPipe
+		}
+		client, server := net.Pipe()
+		go func() {
+			for conn := redis.NewConn(server, 0, 0); conn.Err() == nil; {
+				if args, _ := redis.Strings(conn.Receive()); len(args) == 3 && args[1] == "MASTER" {
+					f.questions.Add(1)
+					time.Sleep(time.Duration(i) * time.Millisecond)
+					_, _ = io.WriteString(server, replies[i-1])
+				}
+			}
+		}()
+		return client, nil
+	}
+	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Logger: slog.Default()})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		require.NoError(t, n.Close())
+		time.Sleep(10 * time.Millisecond) // The fakes may be about to reply.
+	})
+	f.group, _ = n.(*group)
+	return f
+}
+
+func TestAMinorityOfSentinelsNeitherDelaysNorMisleads(t *testing.T) {
+	t.Parallel()
+	good := names("new", 2)
+	for _, bad := range []string{dead, hung, denied, names("old", 1), names("other", 2), "*1000000000\r\n"} {
+		for _, guard := range []time.Duration{0, time.Minute} {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				m, _, err := fake(t, guard, bad, good, good).locate(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, "new:1", m.endpoint, bad)
+				require.LessOrEqual(t, time.Since(began), 3*time.Millisecond)
+			})
+		}
+	}
+}
+
+func TestTheHighestEpochWins(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		require.True(t, fake(t, time.Minute, names("old", 1), names("new", 2), dead).moved(t.Context(), pool.Identity{}, master{"old:1", 1}))
+	})
+}
+
+func TestOnlyTheGuardNeedsAMajorityOfSentinels(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, _, err := fake(t, time.Minute, names("old", 1), hung, denied).locate(t.Context())
+		require.ErrorContains(t, err, "1 of 3 Sentinels")
+		require.False(t, pool.Permanent(err))
+
+		f, began := fake(t, 0, names("old", 1), hung, denied), time.Now()
+		m, _, err := f.locate(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "old:1", m.endpoint)
+		require.Less(t, time.Since(began), f.timeout/2)
+		require.False(t, f.moved(t.Context(), pool.Identity{}, master{"new:1", 2}))
+	})
+}
+
+func TestSentinelsAreAskedOnDemandOverKeptConnections(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := fake(t, 0, names("a", 0), names("a", 0), names("a", 0))
+		time.Sleep(time.Hour)
+		require.Zero(t, f.dials.Load())
+		for range 5 {
+			_, _, err := f.locate(t.Context())
+			require.NoError(t, err)
+			time.Sleep(time.Hour)
+		}
+		require.EqualValues(t, 3*2, f.dials.Load())
+		require.EqualValues(t, 3*5, f.questions.Load())
+	})
+}
+
+func TestSentinelsAndMasterChooseTLSSeparately(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string][2]bool{
+		"rediss+sentinel://s/m":                    {true, true},
+		"rediss+sentinel://s/m?sentinel_tls=false": {true, false},
+		"redis+sentinel://s/m?sentinel_tls=true":   {false, true},
+	} {
+		m, _, sentinels := pool.Config{Address: addr, TLS: new(tls.Config)}.SplitSentinels()
+		require.Equal(t, want, [2]bool{m.TLS != nil, sentinels[0].TLS != nil}, addr)
+	}
+}
+
+func FuzzSentinelReplies(f *testing.F) {
+	for _, reply := range []string{names("::1", 1), names("", 1), names("a", -1), "*0\r\n*-1\r\n", "*0\r\n*0\r\n"} {
+		f.Add(reply)
+	}
+	f.Fuzz(func(t *testing.T, reply string) {
+		synctest.Test(t, func(t *testing.T) {
+			if m, _, err := fake(t, 0, reply, dead, dead).locate(t.Context()); err == nil {
+				_, err = pool.ParseAddress(m.endpoint)
+				require.NoError(t, err)
+			}
+		})
+	})
+}
