@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -183,4 +184,26 @@ func TestNoErrorShowsAPassword(t *testing.T) {
 	require.ErrorContains(t, err, "refused")
 	require.NotContains(t, err.Error(), "hunter2")
 	require.NoError(t, l.Close())
+}
+
+func TestTheFailoverGuardKeepsAForgottenLockFromASecondHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlocktest.StartPiped(t, 1)
+		connect := func() *redlock.Locker {
+			l, err := goredis.New(clients(t, c, func(o *redis.Options) { o.Dialer = c.Dial }), redlock.WithFailoverGuard(redlock.DefaultTTL))
+			require.NoError(t, err)
+			t.Cleanup(func() { assert.NoError(t, l.Close()) })
+			return l
+		}
+		c.Node(0).StopReplication()
+		first, err := connect().Acquire(t.Context(), "job")
+		require.NoError(t, err)
+		require.NoError(t, c.Node(0).FailOver())
+		second := connect()
+		_, err = second.TryAcquire(t.Context(), "job")
+		require.ErrorAs(t, err, new(*pool.PausedError))
+		_, err = second.Acquire(t.Context(), "job")
+		require.NoError(t, err)
+		assert.Zero(t, first.Validity())
+	})
 }

@@ -36,7 +36,7 @@ groups:
 
       - alert: RedlockNodeUnfit
         # Only redlock exporter has this metric.
-        expr: max by (locker, node, what) (redlock_findings{level="error",what=~"duplicate|eviction|role|scripts"}) == 1
+        expr: max by (locker, node, what) (redlock_findings{level="error",what=~"duplicate|eviction|guard|role|scripts"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -60,11 +60,15 @@ groups:
 
       - alert: RedlockNoQuorum
         # Longer than the window of the rate, so that an outage of less than a minute does not raise the alert.
+        # While a guard holds nodes back and they would complete a quorum, the alert waits ten minutes longer.
         expr: |
-          max by (locker) (redlock_quorum_margin) < 0
+          (max by (locker) (redlock_quorum_margin) < 0
           or
           sum by (locker) (rate(redlock_acquisitions_total{result="no_quorum"}[2m]))
-            / sum by (locker) (rate(redlock_acquisitions_total[2m])) > 0.05
+            / sum by (locker) (rate(redlock_acquisitions_total[2m])) > 0.05)
+          unless on (locker)
+          (redlock_quorum_margin < 0) + sum without (node) (
+            redlock_node_quarantined == 1 unless redlock_node_quarantined offset 10m == 1 unless redlock_node_up == 0) >= 0
         for: 3m
         labels:
           severity: critical

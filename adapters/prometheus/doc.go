@@ -34,7 +34,7 @@
 //	redlock_votes_total{node,vote}               granted, refused, failed, unknown, pending (came after the result was certain)
 //	redlock_node_errors_total{node,kind}         failed and unknown votes, by cause; see docs/alerts.md
 //	redlock_node_up{node}                        0 if calls to the node fail at once; missing until the first call
-//	redlock_node_quarantined{node}               1 if the node grants no locks because it restarted (restart guard)
+//	redlock_node_quarantined{node}               1 if the restart guard or the failover guard keeps the node from granting locks
 //	redlock_nodes                                nodes that the Locker is configured with
 //	redlock_quorum_margin                        how many more nodes can fail before no lock can be acquired; negative: none can
 //

@@ -1,6 +1,7 @@
 package redlockprom
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -87,7 +88,8 @@ func kindOf(err error) kind {
 	switch {
 	case errors.As(err, &answer):
 		return kindAnswer
-	case pool.Permanent(err): // of those that are no replies
+	case errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)),
+		errors.As(err, &network) && pool.Permanent(err): // a TLS alert
 		return kindTLS
 	case errors.As(err, &network), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
 		return kindUnreachable

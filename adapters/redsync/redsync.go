@@ -33,8 +33,8 @@ type handle struct {
 func New(pools ...redis.Pool) *Redsync { return newRedsync(pools, true) }
 
 // NewWithOptions is [New] with options of package redlock: [redlock.WithNodeTimeout],
-// [redlock.WithRestartGuard], [redlock.WithLogger] and [redlock.WithObserver]. It shares nothing
-// with others. The options of a mutex go before those about locks.
+// [redlock.WithRestartGuard], [redlock.WithFailoverGuard], [redlock.WithLogger] and [redlock.WithObserver].
+// It shares nothing with others. The options of a mutex go before those about locks.
 func NewWithOptions(pools []redis.Pool, opts ...redlock.Option) *Redsync {
 	return newRedsync(pools, false, opts...)
 }

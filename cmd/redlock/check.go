@@ -18,7 +18,8 @@ func newCheck(after rest) *cli.Command {
 		Usage: "check whether the nodes are fit to hold locks",
 		Description: `Looks at the settings and the state of every node, and acquires, renews and releases
 a lock with a random name there. Each finding says what is wrong, what it endangers,
-and how to fix it.
+and how to fix it. The verdict says which accidents the setup survives, and which
+change would help most. Give check the guards that your clients have.
 
 The exit status is 1 if there are errors, and with --strict also if there are
 warnings. A warning becomes a problem when something else fails.`,
@@ -81,12 +82,37 @@ func reportText(r *admin.Report) string {
 	}
 	fmt.Fprintf(&t, "\n%s, %s, %s\n",
 		plural(counts[admin.LevelError], "error"), plural(counts[admin.LevelWarning], "warning"), plural(counts[admin.LevelInfo], "info"))
-	return t.String()
+	return t.String() + verdictText(&r.Verdict)
+}
+
+func verdictText(v *admin.Verdict) string {
+	text := fmt.Sprintf(`
+verdict, if every client has the same guards as this command:
+  locks are available after the loss of a server  %s
+  one holder at a time after a crash and restart  %s
+  one holder at a time after a failover           %s
+  one holder at a time after FLUSHALL             %s
+  one holder at a time when memory is full        %s
+`, v.NodeLoss, v.Restart, v.Failover, v.Flush, v.FullMemory)
+	if v.Advice != "" {
+		text += "what would help most: " + v.Advice + "\n"
+	}
+	return text
 }
 
 type checkReport struct {
 	Worst    string          `json:"worst"`
 	Findings []findingReport `json:"findings"`
+	Verdict  verdictReport   `json:"verdict"`
+}
+
+type verdictReport struct {
+	NodeLoss   admin.Survival `json:"node_loss"`
+	Restart    admin.Survival `json:"restart"`
+	Failover   admin.Survival `json:"failover"`
+	Flush      admin.Survival `json:"flush"`
+	FullMemory admin.Survival `json:"full_memory"`
+	Advice     string         `json:"advice,omitempty"`
 }
 
 type findingReport struct {
@@ -99,7 +125,7 @@ type findingReport struct {
 }
 
 func describeReport(r *admin.Report) checkReport {
-	report := checkReport{Worst: word(r.Worst())}
+	report := checkReport{Worst: word(r.Worst()), Verdict: verdictReport(r.Verdict)}
 	for i := range r.Findings {
 		f := &r.Findings[i]
 		report.Findings = append(report.Findings, findingReport{word(f.Level), f.Node, f.What, f.Seen, f.Endangers, f.Fix})

@@ -16,7 +16,7 @@ var (
 		"WithTTL": "ttl", "WithMinHold": "min-hold", "WithMaxHold": "max-hold", "WithMaxWait": "wait",
 		"WithOwner": "owner", "WithOutageTolerance": "outage-tolerance", "WithInterval": "every",
 		"WithStuckAfter": "stuck", "WithKeyPrefix": flagKeyPrefix, "WithNodeTimeout": flagNodeTimeout,
-		"WithRestartGuard": flagRestartGuard,
+		"WithRestartGuard": flagRestartGuard, "WithFailoverGuard": flagFailoverGuard,
 	}
 	singleDash = regexp.MustCompile(`for flag -(\w[\w-]+)`)
 	// echoedAddress matches the errors in which the flag parser repeats what may be an address.

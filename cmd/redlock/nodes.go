@@ -21,6 +21,7 @@ const (
 	flagNodeTimeout   = "node-timeout"
 	flagKeyPrefix     = "key-prefix"
 	flagRestartGuard  = "restart-guard"
+	flagFailoverGuard = "failover-guard"
 	flagTLSCA         = "tls-ca"
 	flagTLSCert       = "tls-cert"
 	flagTLSKey        = "tls-key"
@@ -51,6 +52,10 @@ func nodeFlags() []cli.Flag {
 		&durationFlag{
 			Name: flagRestartGuard, Usage: "the longest TTL or minimum hold of any client; after a restart, a node grants no locks for 1.25 times as long",
 			Sources: cli.EnvVars("REDLOCK_RESTART_GUARD"), HideDefault: true,
+		},
+		&durationFlag{
+			Name: flagFailoverGuard, Usage: "like --restart-guard, but new locks also pause after a failover, FLUSHALL and the first use of a server",
+			Sources: cli.EnvVars("REDLOCK_FAILOVER_GUARD"), HideDefault: true,
 		},
 		&cli.StringFlag{
 			Name: flagTLSCA, Usage: "`FILE` with the certificates to trust, instead of the system's; turns on TLS for host:port, too",
@@ -149,6 +154,7 @@ func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]str
 		redlock.WithNodeTimeout(c.Duration(flagNodeTimeout)),
 		redlock.WithKeyPrefix(prefix),
 		redlock.WithRestartGuard(c.Duration(flagRestartGuard)),
+		redlock.WithFailoverGuard(c.Duration(flagFailoverGuard)),
 	)
 	config, err := tlsConfig(c, log)
 	if config != nil {

@@ -75,3 +75,36 @@ func TestTheShellRecipesInTheDocumentsRunTheirProgramOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two pauses take twenty seconds")
+	}
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/cron.md")
+	require.NoError(t, err)
+	scaled := strings.NewReplacer("1m", "5s", "--wait 5s", "--wait 1s --ttl 5s", "/usr/local/bin/nightly", "echo ran").Replace(string(page))
+	guard := regexp.MustCompile(`REDLOCK_FAILOVER_GUARD=\w+`).FindString(scaled)
+	line := regexp.MustCompile(`run --wait.*`).FindString(scaled)
+	cluster := redlocktest.Start(t, 1)
+	for _, night := range []string{"the first use", "a failover"} {
+		var machines sync.WaitGroup
+		var output buffer
+		for range 3 {
+			cmd := commandLine(t, cluster, strings.Fields(line)...)
+			cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Env, guard), &output, &output
+			machines.Go(func() { assert.NoError(t, cmd.Run()) })
+		}
+		machines.Wait()
+		assert.Equal(t, "ran\n", output.String(), night)
+		cluster.Node(0).Delete("nightly") // A day passes.
+		require.NoError(t, cluster.Node(0).FailOver())
+	}
+}
+
+func TestARunThatMeetsAPauseSaysHowLongIsLeft(t *testing.T) {
+	_, env := clusterWith(t)
+	status, _, errs := program(t.Context(), append(env, "REDLOCK_FAILOVER_GUARD=1h"), "run", "--try", "-E", "0", "job", "--", "true")
+	assert.Equal(t, exitNoQuorum, status)
+	assert.Regexp(t, `(?s)failover guard.* 1h1.*--wait-for-guard`, errs)
+}

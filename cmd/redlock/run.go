@@ -49,7 +49,7 @@ The exit status is that of CMD, or
    127     CMD was not found
    128+n   signal n ended CMD, or this command while it waited for the lock
    193     others hold the lock, and --try or --wait set a limit (see -E)
-   194     too few nodes replied
+   194     too few nodes replied, or a guard pauses new locks
    195     the lock was lost or could not be renewed, and CMD was stopped
    196     the command line is wrong
    197     any other failure of redlock itself`,
@@ -65,6 +65,7 @@ The exit status is that of CMD, or
 				Name: "outage-tolerance", Usage: "how long to keep trying while too few nodes reply",
 				Value: redlock.DefaultOutageTolerance,
 			},
+			&cli.BoolFlag{Name: "wait-for-guard", Usage: "wait out a pause of --failover-guard, and then start --wait or --try again"},
 			&cli.BoolFlag{Name: "fence", Usage: "give CMD a fencing token: a number larger than that of every earlier holder; all runs must use --fence"},
 			&durationFlag{Name: "min-hold", Usage: "keep the lock for at least this long, even if CMD ends earlier", HideDefault: true},
 			&durationFlag{Name: "max-hold", Usage: "hold the lock for at most this long, and stop CMD before that", HideDefault: true},
@@ -171,6 +172,9 @@ func (r *runner) exit(err error) error {
 		status = exitLost
 	case unanswered(err):
 		status = exitNoQuorum
+		if failed := (*redlock.QuorumError)(nil); errors.As(err, &failed) && failed.Pause > 0 && !r.Bool("wait-for-guard") {
+			err = fmt.Errorf("%w; --wait-for-guard waits for the end of the pause", err)
+		}
 	case errors.Is(err, redlock.ErrTaken), errors.Is(err, context.DeadlineExceeded):
 		status = r.Int("conflict-exit-code")
 	}
@@ -230,6 +234,7 @@ func (r *runner) connect() (*redlock.Locker, error) {
 		redlock.WithAutoRenew(true),
 		redlock.WithTTL(r.Duration("ttl")),
 		redlock.WithOutageTolerance(r.Duration("outage-tolerance")),
+		redlock.WithWaitForGuard(r.Bool("wait-for-guard")),
 		redlock.WithFencing(r.Bool("fence")),
 		redlock.WithMinHold(r.Duration("min-hold")),
 		redlock.WithMaxHold(r.Duration("max-hold")),
@@ -245,7 +250,7 @@ func (r *runner) connect() (*redlock.Locker, error) {
 
 func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
 	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
-		return locker.TryAcquireAll(ctx, r.names)
+		return locker.AcquireAll(ctx, r.names, redlock.WithMaxWait(0))
 	}
 	return locker.AcquireAll(ctx, r.names)
 }

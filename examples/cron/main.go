@@ -25,7 +25,8 @@ func main() {
 func run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")})
+	// The guard is the longest TTL or minimum hold of any client.
+	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")}, redlock.WithFailoverGuard(time.Minute))
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,8 @@ func schedule(ctx context.Context, locker *redlock.Locker) error {
 //
 // A job that hangs loses its lock after 12 hours, and its context ends. Otherwise no later run would start.
 func onOneReplica(ctx context.Context, locker *redlock.Locker, name string, minHold time.Duration) {
-	err := locker.Do(ctx, name, work, redlock.WithMaxWait(5*time.Second), redlock.WithMinHold(minHold), redlock.WithMaxHold(12*time.Hour))
+	err := locker.Do(ctx, name, work, redlock.WithWaitForGuard(true), // after a failover, run late rather than never
+		redlock.WithMaxWait(5*time.Second), redlock.WithMinHold(minHold), redlock.WithMaxHold(12*time.Hour))
 	if err != nil && !errors.Is(err, redlock.ErrTaken) { // taken: another replica works
 		log.Printf("%s: %v", name, err)
 	}

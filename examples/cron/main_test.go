@@ -41,3 +41,28 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
 	require.Contains(t, output.String(), "writes the report")
 }
+
+func TestTheJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
+	var output bytes.Buffer
+	log.SetOutput(&output)
+	synctest.Test(t, func(t *testing.T) {
+		cluster := redlocktest.StartPiped(t, 1)
+		var replicas sync.WaitGroup
+		for _, behind := range []time.Duration{0, 0, 3 * time.Second, 50 * time.Second} {
+			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithFailoverGuard(time.Minute))
+			require.NoError(t, err)
+			defer locker.Close()
+			for _, due := range []time.Duration{0, 10 * time.Minute} {
+				replicas.Go(func() {
+					time.Sleep(due + behind)
+					onOneReplica(t.Context(), locker, "report", time.Minute)
+				})
+			}
+		}
+		time.Sleep(10*time.Minute - time.Second)
+		assert.NoError(t, cluster.Node(0).FailOver())
+		log.Print("failover")
+		replicas.Wait()
+	})
+	require.Regexp(t, `^.*writes the report\n.*failover\n.*writes the report\n$`, output.String())
+}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,11 +20,12 @@ import (
 
 	"github.com/redquorum/go-redlock/integration/nodes"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// buildInvoices builds the program of docs/cron.md with the job in testdata/invoices.go. Its only
-// change to the program is that the addresses come from the arguments.
-func buildInvoices(t *testing.T) (program string) {
+// buildInvoices builds the program of docs/cron.md with the job in testdata/invoices.go. The
+// addresses come from the arguments, and changes are pairs of old and new text in either file.
+func buildInvoices(t *testing.T, changes ...string) (program string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/cron.md")
 	require.NoError(t, err)
@@ -34,10 +36,10 @@ func buildInvoices(t *testing.T) (program string) {
 	job, err := os.ReadFile("testdata/invoices.go")
 	require.NoError(t, err)
 
-	dir := t.TempDir()
+	dir, change := t.TempDir(), strings.NewReplacer(changes...).Replace
 	mainFile, jobFile := filepath.Join(dir, "main.go"), filepath.Join(dir, "job.go")
-	require.NoError(t, os.WriteFile(mainFile, []byte(before+"nodeAddrs()"+after), 0o600))
-	require.NoError(t, os.WriteFile(jobFile, job, 0o600))
+	require.NoError(t, os.WriteFile(mainFile, []byte(change(before+"nodeAddrs()"+after)), 0o600))
+	require.NoError(t, os.WriteFile(jobFile, []byte(change(string(job))), 0o600))
 	program = filepath.Join(dir, "invoices")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, mainFile, jobFile).CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -115,5 +117,31 @@ func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
 				assert.NoError(t, cmd.Wait(), "replica %d", i)
 			}
 		})
+	}
+}
+
+func TestTheScheduledJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two pauses take twenty seconds")
+	}
+	t.Parallel()
+	program := buildInvoices(t,
+		"New(nodeAddrs()", "New(nodeAddrs(), redlock.WithFailoverGuard(5*time.Second), redlock.WithTTL(5*time.Second)",
+		"5*time.Second", "time.Second", "time.Minute", "5*time.Second", "DefaultTTL + 2*time.Second", "DefaultTTL / 100")
+	node := redlocktest.Start(t, 1).Node(0)
+	for _, night := range []string{"the first use", "a failover"} {
+		var replicas sync.WaitGroup
+		outputs := make([]string, 3)
+		for i := range outputs {
+			replicas.Go(func() {
+				out, err := exec.CommandContext(t.Context(), program, node.Addr()).CombinedOutput()
+				assert.NoError(t, err)
+				outputs[i] = string(out)
+			})
+		}
+		replicas.Wait()
+		assert.ElementsMatch(t, []string{"ready\nsending\nsent\n", "ready\n", "ready\n"}, outputs, night)
+		node.Delete("invoices") // A day passes.
+		require.NoError(t, node.FailOver())
 	}
 }

@@ -25,11 +25,13 @@ const checkPrefix = "redlock-check-"
 //	listing      this user can use List and Watch
 //	clock        its clock agrees with those of the other nodes, and runs at the rate of ours
 //	info         this user can read what the following need
-//	role         the node is an independent master without replicas
+//	role         the node is an independent master without replicas, or WithFailoverGuard covers them
 //	duplicate    no other address leads to the same server
 //	eviction     it evicts no keys
-//	persistence  locks survive a restart, or WithRestartGuard covers it
+//	persistence  locks survive a restart, or a guard covers it
 //	uptime       it did not restart a moment ago
+//	guard        WithFailoverGuard can work there, if it is set
+//	pause        that guard does not pause new locks; like any client, Check starts a pause that is due
 //
 // Check returns [redlock.ErrClosed] after Close, and the context's error if ctx ended.
 func (a *Admin) Check(ctx context.Context) (*Report, error) {
@@ -60,5 +62,6 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	for _, n := range nodes {
 		r.Findings = append(r.Findings, n.findings()...)
 	}
+	r.Verdict = judge(nodes, r.Findings)
 	return r, nil
 }

@@ -7,14 +7,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/redquorum/go-redlock/pool"
 )
 
 const (
-	endsExclusion = "exclusion: two clients can hold a lock at once"
-	endsAvailable = "availability: the node grants no locks"
-	operations    = "https://github.com/redquorum/go-redlock/blob/main/docs/operations.md"
-	allow         = "see " + operations + "#setting-up-nodes for the rights that this user needs"
+	endsExclusion    = "exclusion: two clients can hold a lock at once"
+	endsAvailable    = "availability: the node grants no locks"
+	useFailoverGuard = "use WithFailoverGuard in every client"
+	operations       = "https://github.com/redquorum/go-redlock/blob/main/docs/operations.md"
+	allow            = "see " + operations + "#setting-up-nodes for the rights that this user needs"
 )
 
 func (n *server) findings() (found []Finding) {
@@ -47,7 +50,10 @@ func (n *server) findings() (found []Finding) {
 		add(LevelWarning, FindingDegraded, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Node.Timeout),
 			"availability: on a bad day the replies come too late", "raise WithNodeTimeout, or use nodes that are closer")
 	}
-	if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
+	if n.refusesGuard() {
+		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable,
+			"allow INFO, also in scripts, on a server that shows a replication id and is not in a Redis Cluster; or use three independent servers without WithFailoverGuard")
+	} else if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout: connecting takes several round trips")
 	} else if err != nil && !n.quarantined() {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "see "+operations+"#what-check-finds: a right, memory or replicas are missing")
@@ -82,9 +88,9 @@ func (n *server) findings() (found []Finding) {
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
 	case n.info["cluster_enabled"] == "1":
 		add(LevelError, FindingNoGrants, "role", "a node of a Redis Cluster", endsAvailable, "use independent servers, with cluster-enabled no")
-	case n.number("connected_slaves") > 0:
+	case n.replicated() && !n.guarded():
 		add(LevelWarning, FindingUnsafe, "role", "a master with replicas", endsExclusion+" if a replica that lags behind becomes the master",
-			"remove the replicas, or make sure that nothing can promote them")
+			useFailoverGuard+"; or remove the replicas, or make sure that nothing can promote them")
 	}
 	if len(n.duplicates) > 0 {
 		kind := FindingUnsafe
@@ -94,11 +100,14 @@ func (n *server) findings() (found []Finding) {
 		add(LevelError, kind, "duplicate", "the same server as "+strings.Join(n.duplicates, ", "),
 			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
 	}
-	if policy := n.info["maxmemory_policy"]; policy != "noeviction" && n.number("maxmemory") > 0 {
-		add(LevelError, FindingUnsafe, "eviction", policy+" with maxmemory "+n.info["maxmemory"], endsExclusion+" when a key is evicted",
+	if n.evicts() {
+		add(LevelError, FindingUnsafe, "eviction", n.info["maxmemory_policy"]+" with maxmemory "+n.info["maxmemory"], endsExclusion+" when a key is evicted",
 			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
 	}
-	if n.quarantined() {
+	if paused := (*pool.PausedError)(nil); errors.As(n.failed["scripts"], &paused) {
+		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", paused.Left),
+			"availability: until then the node only renews and releases", "wait; a restart would start the pause again")
+	} else if n.quarantined() {
 		level, endangers := LevelWarning, "availability: fewer other nodes may fail until then"
 		if n.outage {
 			level, endangers = LevelError, "availability: too few nodes grant locks"
@@ -106,7 +115,7 @@ func (n *server) findings() (found []Finding) {
 		add(level, FindingNoGrants, "uptime", fmt.Sprintf("grants no locks yet, because it restarted, or the address leads to another server (running for %v, restart guard %v)",
 			uptime, n.locker.Node.RestartGuard), endangers, "wait, and restart nodes one at a time")
 	}
-	if n.locker.Node.RestartGuard > 0 {
+	if n.locker.Node.RestartGuard > 0 || n.guarded() {
 		return found // it covers what a restart forgets
 	}
 	if uptime < max(n.locker.Lock.TTL, time.Minute) {
@@ -119,6 +128,25 @@ func (n *server) findings() (found []Finding) {
 				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data")
 	}
 	return found
+}
+
+// refusesGuard reports whether the node grants no locks because the failover guard cannot work there.
+func (n *server) refusesGuard() bool {
+	err := n.failed["scripts"]
+	if n.locker.Node.FailoverGuard == 0 || err == nil || !pool.Permanent(err) {
+		return false
+	}
+	var reply redis.Error
+	return n.failed["info"] != nil || n.info["cluster_enabled"] == "1" ||
+		errors.As(err, &reply) && strings.HasPrefix(strings.TrimPrefix(string(reply), "ERR "), "NOGUARD")
+}
+
+func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.refusesGuard() }
+
+func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
+
+func (n *server) evicts() bool {
+	return n.info["maxmemory_policy"] != "noeviction" && n.number("maxmemory") > 0
 }
 
 func (n *server) number(field string) int64 {

@@ -30,6 +30,7 @@ const (
 	FindingReachable   FindingKind = "reachable"   // the node replies
 	FindingUnreachable FindingKind = "unreachable" // the node does not reply, or rejects the connection
 	FindingNoGrants    FindingKind = "no-grants"   // the node replies, but grants no locks
+	FindingPaused      FindingKind = "paused"      // the failover guard pauses new locks, which ends by itself
 	FindingNoVote      FindingKind = "no-vote"     // an earlier address leads to the same server, which has one vote
 	FindingUnsafe      FindingKind = "unsafe"      // exclusion is in danger
 	FindingDegraded    FindingKind = "degraded"    // the node is slow, or a feature is unavailable
@@ -60,6 +61,7 @@ func (f Finding) String() string {
 // Report is everything that [Admin.Check] found.
 type Report struct {
 	Findings []Finding // node by node, in the order of the addresses
+	Verdict  Verdict   // what the findings add up to
 }
 
 // Worst returns the highest level among the findings.

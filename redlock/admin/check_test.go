@@ -45,6 +45,8 @@ func kindsFor(f admin.Finding) []admin.FindingKind {
 		return []admin.FindingKind{admin.FindingReachable}
 	case f.What == "reach":
 		return []admin.FindingKind{admin.FindingUnreachable}
+	case f.What == "pause":
+		return []admin.FindingKind{admin.FindingPaused}
 	case f.What == "duplicate":
 		return []admin.FindingKind{admin.FindingUnsafe, admin.FindingNoVote}
 	case strings.HasPrefix(f.Endangers, "exclusion"):

@@ -59,6 +59,15 @@ var scenarios = []struct {
 		}, nil,
 	},
 	{
+		"the failover guard pauses for five minutes", 1,
+		func(s *scene) { s.tryUnderGuard(4 * time.Minute) }, nil,
+	},
+	{
+		"the failover guard pauses for more than an hour", 1,
+		func(s *scene) { s.tryUnderGuard(time.Hour) },
+		[]string{"RedlockNoQuorum"},
+	},
+	{
 		"a single node", 1,
 		func(s *scene) { s.work(5 * time.Minute) }, nil,
 	},

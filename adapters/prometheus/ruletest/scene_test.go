@@ -29,13 +29,12 @@ type scene struct {
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // join starts another process, which Prometheus scrapes as well.
-func (s *scene) join(dial dialer) *redlock.Locker {
+func (s *scene) join(dial dialer, opts ...redlock.Option) *redlock.Locker {
 	s.Helper()
 	metrics := redlockprom.New("orders", redlockprom.WithNames(func(string) string { return "invoice" }))
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(metrics)
-	locker, err := redlock.New(s.cluster.Addrs(), redlock.WithObserver(metrics),
-		redlock.WithDialer(dial))
+	locker, err := redlock.New(s.cluster.Addrs(), append(opts, redlock.WithObserver(metrics), redlock.WithDialer(dial))...)
 	require.NoError(s, err)
 	s.Cleanup(func() { require.NoError(s, locker.Close()) })
 	metrics.Track(locker)
@@ -127,6 +126,12 @@ func (s *scene) idle(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Minute) {
 		_ = s.locker.Do(s.Context(), "seldom", func(context.Context, *redlock.Lock) error { return nil })
 	}
+}
+
+// tryUnderGuard makes single attempts for a quarter of an hour, from the first use of a failover guard.
+func (s *scene) tryUnderGuard(guard time.Duration) {
+	s.locker = s.join(s.cluster.Dial, redlock.WithFailoverGuard(guard), redlock.WithMaxWait(0))
+	s.idle(15 * time.Minute)
 }
 
 // hold holds a lock without renewing it, again and again for a while.

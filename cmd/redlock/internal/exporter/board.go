@@ -90,6 +90,10 @@ func (b *Board) Examine(report *admin.Report) {
 			b.nodes = append(b.nodes, nodeRow{addr: f.Node, state: stateDown})
 		case admin.FindingNoGrants, admin.FindingNoVote:
 			b.nodes[len(b.nodes)-1].state = stateNoGrants
+		case admin.FindingPaused:
+			if n := &b.nodes[len(b.nodes)-1]; n.state == stateUp {
+				n.state = statePaused
+			}
 		case admin.FindingUnsafe, admin.FindingDegraded: // The node still votes.
 		}
 		if f.Level != admin.LevelOK {
@@ -102,10 +106,15 @@ func (b *Board) Examine(report *admin.Report) {
 // able returns how many nodes grant locks, and how many of them can fail before no lock
 // can be acquired.
 func (b *Board) able() (able, margin int) {
+	able = b.count(stateUp)
+	return able, able - (len(b.nodes)/2 + 1)
+}
+
+func (b *Board) count(state nodeState) (nodes int) {
 	for _, n := range b.nodes {
-		if n.state == stateUp {
-			able++
+		if n.state == state {
+			nodes++
 		}
 	}
-	return able, able - (len(b.nodes)/2 + 1)
+	return nodes
 }

@@ -392,3 +392,19 @@ func tables(t *testing.T, view json.Marshaler) (decoded map[string][][]string) {
 	require.NoError(t, json.Unmarshal(text, &decoded))
 	return decoded
 }
+
+func TestAPauseIsNotShownAsAnOutage(t *testing.T) {
+	addrs := redlocktest.Start(t, 1).Addrs()
+	a, err := admin.New(addrs, redlock.WithNodeTimeout(eventually), redlock.WithFailoverGuard(time.Hour))
+	require.NoError(t, err)
+	defer a.Close()
+	found, err := a.Check(t.Context())
+	require.NoError(t, err)
+	b := exporter.NewBoard()
+	b.Examine(found)
+	page := tables(t, b.View("", ""))
+	assert.Contains(t, page["verdict"][0][1], "pauses new locks")
+	assert.Equal(t, [][]string{{"warning", addrs[0], "paused"}}, page["nodes"])
+	assert.Contains(t, b.Metrics(), `redlock_node_quarantined{node="`+addrs[0]+`"} 1`)
+	assert.Contains(t, b.Metrics(), `redlock_node_up{node="`+addrs[0]+`"} 1`)
+}

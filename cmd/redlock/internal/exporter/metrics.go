@@ -15,6 +15,7 @@ var families = []struct{ name, help, kind string }{
 	{"redlock_nodes", "Nodes that are configured.", "gauge"},
 	{"redlock_quorum_margin", "How many more nodes can fail before no lock can be acquired.", "gauge"},
 	{"redlock_node_up", "0 if the node cannot be reached.", "gauge"},
+	{"redlock_node_quarantined", "1 if the failover guard pauses new locks on the node.", "gauge"},
 	{"redlock_findings", "What redlock check finds that is not in order.", "gauge"},
 	{"redlock_locks_held", "Locks that are held by any client.", "gauge"},
 	{"redlock_waiters", "Processes that wait for these locks.", "gauge"},
@@ -36,11 +37,8 @@ func (b *Board) Metrics() string {
 		add("redlock_quorum_margin", margin, "")
 	}
 	for _, n := range b.nodes {
-		up := 1
-		if n.state == stateDown {
-			up = 0
-		}
-		add("redlock_node_up", up, "{node=%q}", n.addr)
+		add("redlock_node_up", oneIf(n.state != stateDown), "{node=%q}", n.addr)
+		add("redlock_node_quarantined", oneIf(n.state == statePaused), "{node=%q}", n.addr)
 	}
 	for _, f := range b.findings {
 		add("redlock_findings", 1, "{node=%q,level=%q,what=%q}", f.Node, f.Level, f.What)
@@ -70,4 +68,11 @@ func (b *Board) Metrics() string {
 		text.WriteString(strings.Join(slices.Compact(samples[f.name]), "")) // there can be two findings about one clock
 	}
 	return text.String()
+}
+
+func oneIf(yes bool) int {
+	if yes {
+		return 1
+	}
+	return 0
 }

@@ -51,6 +51,7 @@ type nodeState string
 const (
 	stateUp       nodeState = "up"
 	stateDown     nodeState = "down"
+	statePaused   nodeState = "paused"
 	stateNoGrants nodeState = "grants no locks"
 )
 
@@ -61,8 +62,12 @@ type nodeRow struct {
 
 func (r nodeRow) cells() []string {
 	level := admin.LevelError
-	if r.state == stateUp {
+	switch r.state {
+	case stateUp:
 		level = admin.LevelOK
+	case statePaused:
+		level = admin.LevelWarning
+	case stateDown, stateNoGrants:
 	}
 	return []string{level.String(), r.addr, string(r.state)}
 }

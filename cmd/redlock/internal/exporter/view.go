@@ -127,6 +127,8 @@ func (b *Board) verdict() (rows []verdictRow) {
 	switch able, margin := b.able(); {
 	case len(b.nodes) == 0:
 		say(admin.LevelWarning, "Looking at the nodes …")
+	case margin < 0 && margin+b.count(statePaused) >= 0:
+		say(admin.LevelWarning, "The failover guard pauses new locks. The findings say for how long.")
 	case margin < 0:
 		say(admin.LevelError, "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
 	case able < len(b.nodes):

@@ -1,0 +1,33 @@
+package redsync_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/adapters/redsync"
+	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestTheFailoverGuardKeepsAForgottenMutexFromASecondHolder(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		connect := func() *redsync.Redsync {
+			rs := redsync.NewWithOptions(redigoPools(t, c, c.Dial), redlock.WithFailoverGuard(8*time.Second))
+			t.Cleanup(func() { assert.NoError(t, rs.Close()) })
+			return rs
+		}
+		c.Node(0).StopReplication()
+		first := locked(t, connect(), redsync.WithTries(150))
+		require.NoError(t, c.Node(0).FailOver())
+		rs := connect()
+		require.ErrorAs(t, rs.NewMutex(job).Lock(), new(*pool.PausedError), "the default tries end before the pause")
+		second := locked(t, rs, redsync.WithTries(150))
+		assert.Negative(t, time.Until(first.Until()))
+		assert.Greater(t, time.Until(second.Until()), 6*time.Second, "the pause uses up no validity")
+		require.ErrorIs(t, rs.NewMutex("long", redsync.WithExpiry(time.Minute)).Lock(), redlock.ErrConfig)
+	})
+}

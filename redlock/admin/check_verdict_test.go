@@ -1,0 +1,71 @@
+package admin_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+func TestTheVerdictSaysWhichAccidentsASetupSurvives(t *testing.T) {
+	const yes, no, unknown = admin.SurvivalYes, admin.SurvivalNo, admin.SurvivalUnknown
+	type survivals [5]admin.Survival // in the order of the fields of Verdict
+	restart, failover := redlock.WithRestartGuard(time.Minute), redlock.WithFailoverGuard(time.Minute)
+	for name, test := range map[string]struct {
+		nodes         int
+		guard         redlock.Option
+		says, instead string
+		want          survivals
+		advice        string
+	}{
+		"no guard":           {3, redlock.WithRestartGuard(0), "", "", survivals{yes, no, no, no, yes}, "^use WithFailoverGuard"},
+		"one server":         {1, failover, "", "", survivals{no, yes, yes, yes, yes}, "^use three"},
+		"a replica":          {1, restart, "slaves:0", "slaves:1", survivals{unknown, yes, no, no, yes}, "^use WithFailoverGuard"},
+		"a guarded replica":  {1, failover, "slaves:0", "slaves:1", survivals{unknown, yes, yes, yes, yes}, "^$"},
+		"one cache of three": {3, failover, "0\r\nmaxmemory_policy:noeviction", "9\r\nmaxmemory_policy:allkeys-lru", survivals{yes, yes, yes, yes, no}, "noeviction"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, test.nodes)
+				tap := newWiretap(c)
+				if test.says != "" {
+					sayInstead(tap, c.Addrs()[0], test.says, test.instead)
+				}
+				report, err := coldLocker(t, c, test.guard, redlock.WithDialer(tap.Dial)).Check(t.Context())
+				require.NoError(t, err)
+				v := report.Verdict
+				assert.Equal(t, test.want, survivals{v.NodeLoss, v.Restart, v.Failover, v.Flush, v.FullMemory})
+				assert.Regexp(t, test.advice, v.Advice)
+			})
+		})
+	}
+}
+
+func TestCheckShowsThePauseUntilItEnds(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := coldLocker(t, c, redlock.WithFailoverGuard(time.Minute))
+		found := checked(t, l, c.Addrs()[0])
+		assert.Equal(t, map[string]string{"pause": "warning"}, levels(found))
+		assert.Contains(t, found["pause"].Seen, "1m18.75s")
+		time.Sleep(79 * time.Second)
+		assert.Empty(t, checked(t, l, c.Addrs()[0]))
+	})
+}
+
+func TestCheckSaysWhyTheGuardCannotWork(t *testing.T) {
+	for reason, commands := range map[string][]string{"NOPERM no INFO": {"INFO"}, "NOGUARD no replication id": {"EVAL", "EVALSHA"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			c.Node(0).SetError(reason, commands...)
+			found := checked(t, coldLocker(t, c, redlock.WithFailoverGuard(time.Minute)), c.Addrs()[0])
+			assert.Contains(t, found["guard"].Seen, reason)
+			assert.NotContains(t, found, "scripts")
+		})
+	}
+}
