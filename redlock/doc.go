@@ -7,7 +7,8 @@
 //	defer locker.Close()
 //	err = locker.Do(ctx, "invoices", func(ctx context.Context, lock *redlock.Lock) error {
 //		return sendInvoices(ctx) // ctx ends if the lock is lost
-//	}, redlock.WithMaxWait(5*time.Second), redlock.WithMinHold(time.Minute), redlock.WithMaxHold(12*time.Hour))
+//	}, redlock.WithMaxWait(5*time.Second), redlock.WithWaitForGuard(true),
+//		redlock.WithMinHold(time.Minute), redlock.WithMaxHold(12*time.Hour))
 //	if errors.Is(err, redlock.ErrTaken) {
 //		return nil // the job runs elsewhere, or began less than a minute ago
 //	}
