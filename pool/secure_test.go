@@ -281,3 +281,23 @@ func TestADialersOwnConnectionIsClosedWithoutCredentials(t *testing.T) {
 		assert.Positive(t, closed)
 	})
 }
+
+func TestACallerThatVerifiesIsToldTheIPAddressOfTheMaster(t *testing.T) {
+	t.Parallel()
+	node, roots := encrypted(t, "127.0.0.1")
+	for _, address := range []string{node.Addr(), "rediss+sentinel://sentinel/locks"} {
+		name := make(chan string, 1)
+		config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, VerifyConnection: func(state tls.ConnectionState) error {
+			name <- state.ServerName
+			return nil
+		}}
+		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, node.Addr())
+		}
+		p, err := pool.New(pool.Config{Address: address, TLS: config, Dial: dial, Timeout: time.Minute})
+		require.NoError(t, err)
+		_, err = p.Connect(t.Context())
+		require.NoError(t, errors.Join(err, p.Close()))
+		require.Equal(t, "127.0.0.1", <-name)
+	}
+}

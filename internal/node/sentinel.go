@@ -113,7 +113,7 @@ func (g *group) locate(ctx context.Context) (m master, majority bool, err error)
 	defer cancel()
 	answers := make(chan answer, len(g.sentinels))
 	for _, s := range g.sentinels {
-		g.wg.Go(func() { answers <- s.ask(ctx.Done()) })
+		g.wg.Go(func() { answers <- s.ask(ctx.Done()) }) //nolint:contextcheck // connections outlive the question
 	}
 	t := tally{listed: len(g.sentinels), votes: map[master]int{}}
 	var patience <-chan time.Time
