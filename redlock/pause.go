@@ -58,7 +58,7 @@ func (l *Locker) watchPause(ctx context.Context, t *target, end time.Duration) (
 	for {
 		l.await(ctx, nil, time.After(min(end-l.now(), t.pauseRetry())))
 		if l.now() >= end || ctx.Err() != nil || l.isClosed() {
-			return nil, nil
+			return nil, nil //nolint:nilerr // the caller reports the interruption
 		}
 		if k, err := l.attemptOnce(ctx, t); err == nil || errors.Is(err, ErrTaken) {
 			return k, err
