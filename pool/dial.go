@@ -28,7 +28,10 @@ func (p *Pool) open() (*link, error) {
 	}
 	stop := context.AfterFunc(ctx, l.cut)
 	l.verifiedAt = began
-	if err = l.handshake(); err == nil && p.config.FailoverGuard > 0 {
+	if err = l.handshake(); err == nil {
+		err = p.greetCluster(l)
+	}
+	if err == nil && p.config.FailoverGuard > 0 {
 		err = p.greetGuard(l)
 	}
 	if errors.Is(err, errSentinel) {

@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/slots"
 )
 
 // Causes that this package adds to those of redigo and the network.
@@ -127,7 +129,7 @@ func Permanent(err error) bool {
 		alert     *net.OpError          // the other side refuses us
 	)
 	switch {
-	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard):
+	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard), errors.Is(err, slots.ErrSameCluster):
 		return true
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return slices.ContainsFunc(permanentAlerts, func(a tls.AlertError) bool { return a.Error() == alert.Err.Error() })

@@ -26,7 +26,6 @@ func TestARefusalThatANewConnectionCuresCostsNoCall(t *testing.T) {
 	for _, refusal := range []string{
 		readOnly,
 		"-ERR Error running script (call to f_9f): @user_script:12: " + readOnly, // Redis 6
-		"-MOVED 1 other:6379\r\n",
 		"-NOREPLICAS Not enough good replicas to write.\r\n",
 		"-NOAUTH Authentication required.\r\n",
 		"-NOPERM this user has no permissions to run the 'evalsha' command\r\n",

@@ -19,6 +19,8 @@ func hasAnyCode(err error, codes []string) bool {
 	return slices.ContainsFunc(codes, func(code string) bool { return hasCode(err, code) })
 }
 
+func crossesSlots(err error) bool { return hasCode(err, "CROSSSLOT") || hasCode(err, "ERR CROSSSLOT") }
+
 // cure is how a new connection might end a refusal.
 type cure struct {
 	why        reason
@@ -41,7 +43,8 @@ func (p *Pool) cureFor(l *link, c *Call, refusal error) (_ cure, curable bool) {
 }
 
 // retryRefusedLocked queues a refused call again if that may help, and reports whether it did. A
-// call is retried once because the server has lost its scripts, and once for a new connection.
+// call is retried once in each way: with its source, with its side keys renamed, without them, and
+// on a new connection.
 func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 	switch {
 	case !c.withSource && hasCode(refusal, "NOSCRIPT"):
@@ -50,6 +53,10 @@ func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 			l.doubts++
 			p.verifyLocked(l)
 		}
+	case !c.slotted && crossesSlots(refusal):
+		p.slotted = true
+	case c.Script.Bare != nil && (hasAnyCode(refusal, forbidden) || crossesSlots(refusal)):
+		c.Script = c.Script.Bare
 	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.expired:
 		c.reconnected = true
 	default:

@@ -44,7 +44,7 @@ func (p *Pool) roomLocked(l *link) bool {
 	for _, q := range p.queuesLocked() {
 		for _, c := range q.all() {
 			size += c.Script.Size
-			if l.hash(&c) == nil {
+			if c.Script.Script != nil && l.hash(&c) == nil {
 				size += len(c.Script.Script.Source)
 			}
 		}
@@ -114,7 +114,7 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			unsent.add(Result{Err: err}, c)
 			continue
 		}
-		c.sent, c.expired = now, false
+		c.sent, c.expired, c.slotted = now, false, p.slotted
 		l.batch = append(l.batch, c)
 		p.flight.push(c)
 	}
@@ -148,17 +148,25 @@ func (p *Pool) refusedLocked(c *Call) error {
 
 // encode returns the command for a call. The arguments are valid until the next call of encode.
 func (l *link) encode(c *Call) (command string, args []any) {
+	if c.Script.Script == nil {
+		return c.Script.Command, c.Script.Args
+	}
 	command, script := "EVALSHA", l.hash(c)
 	if script == nil {
 		command, script = "EVAL", c.Script.Script.Source
 	}
-	l.args = append(append(l.args[:0], script), c.Script.Args...)
+	l.args = c.Script.AppendArgs(append(l.args[:0], script), c.slotted)
 	return command, l.args
 }
 
 // send writes the batch. It is called by the writer only, without the lock.
 func (l *link) send() error {
 	for _, c := range l.batch {
+		if c.Asking {
+			if err := l.conn.Send("ASKING"); err != nil {
+				return err
+			}
+		}
 		command, args := l.encode(&c)
 		if err := l.conn.Send(command, args...); err != nil {
 			return err

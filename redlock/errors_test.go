@@ -22,7 +22,6 @@ var permanent = []string{
 	"NOAUTH Authentication required.",
 	"WRONGPASS invalid username-password pair or user is disabled.",
 	"NOPERM User worker has no permissions to run the 'evalsha' command",
-	"MOVED 1234 10.0.0.1:6379",
 	"WRONGTYPE Operation against a key holding the wrong kind of value",
 }
 

@@ -98,8 +98,9 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 		locker: l, waiters: map[string]*waiter{}, mute: scripts.Mute + strconv.FormatUint(rand.Uint64(), 36),
 		contended: map[string]time.Duration{}, looks: map[string]*time.Timer{}, passed: map[string]time.Duration{},
 	}
+	var claims node.Claims
 	for i, reach := range nodes {
-		n, err := node.New(l.nodeConfig(i, reach))
+		n, err := node.New(l.nodeConfig(i, reach), &claims)
 		if err != nil {
 			return nil, config.Errorf("node %d: %v", i+1, err)
 		}

@@ -176,7 +176,7 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // WithFailoverGuard keeps one holder at a time on a Redis that can forget locks: in a failover, a
 // restart or FLUSHALL. All clients must use it. maxTTL is as for [WithRestartGuard], which it makes
 // unnecessary. Default 0: off. If the address can lead to the old master for more than two seconds after
-// a failover, as a cached DNS name can, add that time.
+// a failover, as a cached DNS name can, add that time, and use TTLs of at least twice that time.
 //
 // After each such event, and at the first use of a server, no new lock is granted for
 // 1.25 × (maxTTL + 3 s), from when a client first notices. Locks that the new master has go on being
@@ -184,6 +184,7 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // ErrNoQuorum with [QuorumError.Pause]. For scheduled jobs, see [WithWaitForGuard].
 //
 // While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
+// The key of a crashed holder lasts about four seconds longer than its TTL.
 // The guard keeps the key "redlock:guard:" plus the key prefix. It does not cover eviction. Where it cannot
 // work, every attempt fails with the reason: without INFO in scripts or a replication id, and on a Redis Cluster.
 func WithFailoverGuard(maxTTL time.Duration) Option {

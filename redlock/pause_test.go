@@ -66,9 +66,9 @@ func TestAReplicatedLockSurvivesUnderTheFailoverGuard(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		l := guardedLocker(t, c)
-		require.NoError(t, l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+		require.NoError(t, l.Do(t.Context(), job, func(ctx context.Context, _ *redlock.Lock) error {
 			require.NoError(t, c.Node(0).FailOver())
-			_, err := guardedLocker(t, c).TryAcquire(t.Context(), job)
+			_, err := guardedLocker(t, c).TryAcquire(ctx, job)
 			requireOutcome(t, err, redlock.ErrTaken)
 			time.Sleep(2 * guardPause)
 			return nil

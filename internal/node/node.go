@@ -2,9 +2,13 @@
 // one server. Each kind of node has a file here, and [New] chooses among them.
 package node
 
-import "github.com/redquorum/go-redlock/pool"
+import (
+	"context"
 
-// Node is one vote. No method but Close waits for the network.
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// Node is one vote. No method but Refresh and Close waits for the network.
 type Node interface {
 	// Name returns the node's address without secrets.
 	Name() string
@@ -16,6 +20,10 @@ type Node interface {
 	Route(key string) Route
 	// Server returns the server that has the key, as far as is known.
 	Server(key string) *pool.Pool
+	// Servers returns all servers that have keys, as far as is known.
+	Servers() []*pool.Pool
+	// Refresh brings that knowledge up to date. After an error, servers may be missing.
+	Refresh(context.Context) error
 	// Close closes the connections, and waits for the node's goroutines.
 	Close() error
 }
@@ -30,10 +38,13 @@ type Route interface {
 	Reconnect()
 }
 
-// New returns the node at an address. It does not connect.
-func New(c pool.Config) (Node, error) {
+// New returns the node at an address. It does not connect. All nodes of a Locker share claims.
+func New(c pool.Config, claims *Claims) (Node, error) {
 	if master, name, sentinels := c.SplitSentinels(); len(sentinels) > 0 {
 		return newGroup(master, name, sentinels)
 	}
-	return newStandalone(c)
+	if c.Redigo != nil { // it can dial one server only
+		return newStandalone(c)
+	}
+	return newCluster(c, nil, claims)
 }

@@ -58,7 +58,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 		}()
 		return client, nil
 	}
-	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Logger: slog.Default()})
+	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Logger: slog.Default()}, new(Claims))
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		require.NoError(t, n.Close())

@@ -1,6 +1,10 @@
 package node
 
-import "github.com/redquorum/go-redlock/pool"
+import (
+	"context"
+
+	"github.com/redquorum/go-redlock/pool"
+)
 
 // standalone is a node whose keys are all on the server to which its address leads.
 type standalone struct{ *pool.Pool }
@@ -13,5 +17,7 @@ func newStandalone(c pool.Config) (Node, error) {
 	return standalone{p}, nil
 }
 
-func (s standalone) Route(string) Route       { return s.Pool }
-func (s standalone) Server(string) *pool.Pool { return s.Pool }
+func (s standalone) Route(string) Route          { return s.Pool }
+func (s standalone) Server(string) *pool.Pool    { return s.Pool }
+func (s standalone) Servers() []*pool.Pool       { return []*pool.Pool{s.Pool} }
+func (standalone) Refresh(context.Context) error { return nil }

@@ -8,6 +8,8 @@ import (
 // A Call is a script and its arguments, ready for the wire. Every node gets the same one, so it must not change.
 type Call struct {
 	Script *Script
+	// Command is the name of a plain command, if there is no Script.
+	Command string
 	// Key is its first key, by which a node chooses the server.
 	Key string
 	// Args is what follows the script's hash in EVALSHA: the number of keys, the keys, the arguments.
@@ -16,8 +18,12 @@ type Call struct {
 	Size int
 	// Effect is what the call may do for its token.
 	Effect Effect
+	// Bare is the same call with its lock keys alone, or nil if it needs its side keys. A side key
+	// that is forbidden, or absent while its slot moves, makes a server refuse the whole script.
+	Bare *Call
 
-	few [6]any // what Args points to, unless there are more
+	keys int    // how many of Args are keys
+	few  [8]any // what Args points to, unless there are more
 }
 
 // Effect is what a call may do for its token.
@@ -48,11 +54,7 @@ func (f Fencing) keys(keys []string) []string {
 	if f.Least == 0 {
 		return keys
 	}
-	all := slices.Clone(keys)
-	for _, key := range keys {
-		all = append(all, counterPrefix+key)
-	}
-	return all
+	return withSideKeys(keys, counterPrefix)
 }
 
 // Acquire gives the keys to the token for ttl, all or none. A key that holds
@@ -95,6 +97,9 @@ func Renew(keys []string, token string, ttl time.Duration, fencing Fencing) *Cal
 	}
 	call := newCall(renew, fencing.keys(keys), args...)
 	call.Effect = Prolongs
+	if fencing.Least != 0 {
+		call.Bare = Renew(keys, token, ttl, Fencing{})
+	}
 	return call
 }
 
@@ -109,14 +114,29 @@ func milliseconds(d time.Duration) int64 { return (d + time.Millisecond - 1).Mil
 // CallingNext returns a [Release] that also calls the first waiter for each of the keys that are free then, if it has
 // waited for so long. The waiter has to come within timeout.
 func (c *Call) CallingNext(waited, timeout time.Duration) *Call {
-	calling := *c
-	calling.Args = append(append(calling.few[:0], c.Args...), waited.Microseconds(), milliseconds(timeout))
-	return &calling
+	keys := make([]string, c.keys)
+	for i := range keys {
+		keys[i] = c.Args[1+i].(string)
+	}
+	token, rest := c.Args[1+c.keys], c.Args[2+c.keys]
+	calling := newCall(release, withSideKeys(keys, queuePrefix, calledPrefix), token, rest, waited.Microseconds(), milliseconds(timeout))
+	calling.Bare = c
+	return calling
 }
 
 // Confirm raises the counters to fencing.Least, if all keys hold the token and the node has not voted for as much before.
 func Confirm(keys []string, token string, fencing Fencing) *Call {
 	return newCall(confirm, fencing.keys(keys), token, fencing.Least, fencing.TTL.Milliseconds())
+}
+
+// Command returns a call of a plain command without keys. Some servers refuse scripts that have none.
+func Command(name string, args ...string) *Call {
+	call := &Call{Command: name, Size: headSize}
+	for _, arg := range args {
+		call.Args = append(call.Args, arg)
+		call.Size += argSize + len(arg)
+	}
+	return call
 }
 
 // headSize and argSize estimate RESP framing: the command, hash and key count; and what is around each argument.
@@ -126,7 +146,7 @@ const (
 )
 
 func newCall(script *Script, keys []string, args ...any) *Call {
-	call := &Call{Script: script, Size: headSize}
+	call := &Call{Script: script, Size: headSize, keys: len(keys)}
 	call.Args = append(call.few[:0], len(keys))
 	if len(keys) > 0 {
 		call.Key = keys[0]

@@ -14,7 +14,7 @@ type Guard struct {
 	Linger    time.Duration // for how long a key outlasts its lock, unless it is released
 }
 
-func (g Guard) marker() string { return Reserved + "guard:" + g.KeyPrefix }
+func (g Guard) marker() string { return guardPrefix + g.KeyPrefix }
 
 // Protect returns c under the guard. Only a call with an [Effect] changes.
 func (g Guard) Protect(c *Call) *Call {
@@ -22,9 +22,9 @@ func (g Guard) Protect(c *Call) *Call {
 	if !c.SetsKeys() {
 		return c
 	}
-	keys := c.Args[0].(int)
+	keys := c.keys
 	protected := *c
-	protected.Script = guarded
+	protected.Script, protected.keys = guarded, keys+1
 	protected.Size += len(g.marker()) + 2*argSize
 	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause)})
 	return &protected
@@ -36,8 +36,11 @@ func (g Guard) lingering(c *Call) *Call {
 	if c.Effect == 0 {
 		return c
 	}
-	at := c.Args[0].(int) + 2 // behind the keys and the token
+	at := c.keys + 2 // behind the keys and the token
 	longer := *c
+	if c.Bare != nil {
+		longer.Bare = g.lingering(c.Bare)
+	}
 	longer.Args = slices.Clone(c.Args)
 	if ttl := c.Args[at].(int64); ttl > 0 {
 		longer.Args[at] = ttl + milliseconds(g.Linger)

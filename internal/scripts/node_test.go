@@ -201,7 +201,7 @@ func parse(call *scripts.Call, reply any) (any, error) {
 	n, _ := call.Args[0].(int)
 	locks := 0
 	for _, key := range call.Args[1 : 1+n] {
-		if s, ok := key.(string); ok && !strings.HasPrefix(s, counterPrefix) {
+		if s, ok := key.(string); ok && !strings.HasPrefix(s, scripts.Reserved) {
 			locks++
 		}
 	}

@@ -24,7 +24,7 @@ func Join(key, waiter string, waited, timeout time.Duration, elsewhere bool) *Ca
 	if elsewhere {
 		flag = 1
 	}
-	return newCall(queue, []string{key}, waiter, max(waited, 0).Microseconds(), milliseconds(timeout), flag)
+	return newCall(queue, withSideKeys([]string{key}, queuePrefix, calledPrefix), waiter, max(waited, 0).Microseconds(), milliseconds(timeout), flag)
 }
 
 // Look is [Join] for somebody who does not wait.
@@ -32,7 +32,7 @@ func Look(key string, timeout time.Duration) *Call { return Join(key, "", 0, tim
 
 // Leave takes a waiter out of the queue of a key. It may have been called, so Leave also does what [Look] does.
 func Leave(key, waiter string, timeout time.Duration) *Call {
-	return newCall(queue, []string{key}, waiter, -1, milliseconds(timeout), 0)
+	return newCall(queue, withSideKeys([]string{key}, queuePrefix, calledPrefix), waiter, -1, milliseconds(timeout), 0)
 }
 
 // Joined is the reply to [Join], [Look] and [Leave].

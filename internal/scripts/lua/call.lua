@@ -10,8 +10,7 @@
 
 -- call_next calls the first waiter for a key, if it has waited for age microseconds. It returns how many milliseconds
 -- that one has to come: timeout, or more if it needs more. 0: nobody comes.
-local function call_next(key, age, timeout)
-  local queue = 'redlock:queue:' .. key
+local function call_next(queue, called, age, timeout)
   local coming = 0
   for _ = 1, 1000 do
     local waiter, since = unpack(redis.pcall('ZPOPMIN', queue))
@@ -33,7 +32,7 @@ local function call_next(key, age, timeout)
       return coming
     end
     if mute or receivers > 0 then
-      redis.pcall('SET', 'redlock:called:' .. key, process, 'PX', time)
+      redis.pcall('SET', called, process, 'PX', time)
       coming = time
     end
     if receivers > 0 then return coming end -- or go on: somebody who can be called may come first

@@ -1,6 +1,6 @@
 -- queue: join or leave the queue of a key, or only check it; see call.
 --
--- KEYS  the lock key
+-- KEYS  the lock key, its queue, its redlock:called key
 -- ARGV  1 the waiter, or '' to check only, 2 for how many microseconds it has waited, or -1 to leave, 3 how many ms a
 --       waiter gets to come, 4 '1' if others hold the lock on other nodes: a free key then calls nobody for that long
 -- Reply an array: how many wait before the one who joined; the remaining TTL of the key in ms, -1 if it never ends,
@@ -12,7 +12,7 @@
 -- joins or leaves is not on the way any more. If redlock:called is empty, the votes on other nodes may have been those of
 -- the waiter that leaves.
 
-local key, queue, called = KEYS[1], 'redlock:queue:' .. KEYS[1], 'redlock:called:' .. KEYS[1]
+local key, queue, called = KEYS[1], KEYS[2], KEYS[3]
 local waiter, waited = ARGV[1], tonumber(ARGV[2])
 local before, coming = 0, 0
 if waited < 0 then
@@ -37,7 +37,7 @@ elseif left == -2 then
   local process, ours = redis.call('GET', called), string.match(waiter, '^%S+')
   local over = process == ours or process == '' and waited < 0
   if not process or over then
-    coming = call_next(key, 0, ARGV[3])
+    coming = call_next(queue, called, 0, ARGV[3])
     if coming > 0 and string.sub(waiter, 1, 1) == '-' and redis.call('GET', called) == ours then -- it learns of it now
       coming = tonumber(ARGV[3])
       redis.call('PEXPIRE', called, coming)

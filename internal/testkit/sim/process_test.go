@@ -371,5 +371,6 @@ func (p *process) close() {
 const passing = (nodeTimeout + 5*time.Millisecond) * 3 / 2
 
 // closeBound is how long Close may take: a release may be waiting for its last
-// node timeout, and then what is to be undone has two.
-const closeBound = 4 * nodeTimeout
+// node timeout, and then what is to be undone has two. Each release that succeeds meanwhile starts
+// these two again, which the few locks of a process can do a few times.
+const closeBound = 12 * nodeTimeout

@@ -333,6 +333,7 @@ func (s *Store) release(keys, args []string) any {
 	token, rest, age, timeout := args[0], milliseconds(args[1]), time.Duration(-1), time.Duration(0)
 	if len(args) > 2 {
 		age, timeout = time.Duration(integer(args[2]))*time.Microsecond, milliseconds(args[3])
+		keys = keys[:len(keys)/3]
 	}
 	reply, ours, last := []any{nil, nil}, int64(0), int64(0)
 	for i, key := range keys {

@@ -1,0 +1,61 @@
+package scripts
+
+import (
+	"strings"
+
+	"github.com/redquorum/go-redlock/internal/slots"
+)
+
+// This file is the only place that derives key names. A lock's key is its prefix and name. Its side
+// keys are a prefix of their own and the lock's key, and a script declares them behind the lock keys.
+
+// Reserved is the prefix of the library's own keys and channels. No lock has it.
+const Reserved = "redlock:"
+
+// MaxKey is how long a lock's key may be, in bytes, key prefix included.
+const MaxKey = 1024
+
+const (
+	counterPrefix = Reserved + "fence:"
+	queuePrefix   = Reserved + "queue:"
+	calledPrefix  = Reserved + "called:"
+	guardPrefix   = Reserved + "guard:" // followed by the key prefix, since it serves all locks
+)
+
+// withSideKeys returns the lock keys, and then their side keys for one prefix after the other.
+func withSideKeys(keys []string, prefixes ...string) []string {
+	all := append(make([]string, 0, len(keys)*(1+len(prefixes))), keys...)
+	for _, prefix := range prefixes {
+		for _, key := range keys {
+			all = append(all, prefix+key)
+		}
+	}
+	return all
+}
+
+// inSlot returns the name that a side key has on a server that keeps a script within one slot. The
+// tag goes to the end if it can, so that the same ACL patterns match. Other keys keep their names.
+func inSlot(key string) string {
+	kind, lock, found := strings.Cut(strings.TrimPrefix(key, Reserved), ":")
+	if !found || !strings.HasPrefix(key, Reserved) || strings.HasPrefix(key, guardPrefix) {
+		return key
+	}
+	switch slot := slots.Of(lock); {
+	case slots.Of(key) == slot:
+		return key
+	case strings.Contains(lock, "{"): // this brace would hide a tag behind it
+		return Reserved + kind + ":" + slots.Tag(slot) + lock
+	default:
+		return key + slots.Tag(slot)
+	}
+}
+
+// AppendArgs appends c.Args to args. With slotted, each side key is renamed into the slot of its lock.
+func (c *Call) AppendArgs(args []any, slotted bool) []any {
+	keys := len(args) + 1
+	args = append(args, c.Args...)
+	for i := 1; slotted && i < c.keys; i++ {
+		args[keys+i] = inSlot(args[keys+i].(string))
+	}
+	return args
+}

@@ -1,0 +1,95 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"github.com/redquorum/go-redlock/internal/slots"
+)
+
+// This file has what one server of a Redis Cluster needs. Package node routes among them.
+
+// membership is what the latest connection has shown of the server's cluster.
+type membership struct {
+	slots *slots.Map // nil: the server belongs to no cluster
+}
+
+// Cluster returns the slot map that the server gave when it was last connected, or nil if it belongs
+// to no Redis Cluster. known is false until the first connection. It is for package redlock.
+func (p *Pool) Cluster() (m *slots.Map, known bool) {
+	if last := p.membership.Load(); last != nil {
+		return last.slots, true
+	}
+	return nil, false
+}
+
+// Member returns a pool for another server of the same cluster, which is reached in the same way.
+// It is for package redlock.
+func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
+	c, a := p.config, p.address
+	var err error
+	if a.Endpoint, err = endpoint(hostPort); err != nil {
+		return nil, fmt.Errorf("address of a cluster member: %w", err)
+	}
+	a.Network, c.Monitor, c.Moved = "tcp", monitor, nil // the cluster itself says where its slots are
+	seed, _, _ := net.SplitHostPort(p.address.Endpoint)
+	host, _, _ := net.SplitHostPort(a.Endpoint)
+	// A service that announces IP addresses has a certificate for the name that its users are given.
+	if c.TLS != nil && c.TLS.ServerName == "" && net.ParseIP(host) != nil && net.ParseIP(seed) == nil {
+		c.TLS = c.TLS.Clone()
+		c.TLS.ServerName = seed
+	}
+	m := &Pool{config: c, address: a, name: a.String(), window: window{size: firstWindow}}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m, nil
+}
+
+// greetCluster reads the slot map on a new link, if its server may belong to a cluster.
+func (p *Pool) greetCluster(l *link) error {
+	before, _ := p.Cluster()
+	var now membership
+	if l.cluster || before != nil || hasCode(l.identity.Err, "NOPERM") {
+		reply, err := l.do("CLUSTER", "SLOTS")
+		if err != nil && !isReply(err) {
+			return err
+		}
+		if m, err := slots.ParseMap(reply, p.address.Endpoint); err == nil || l.cluster {
+			now.slots, l.cluster = &m, true
+		}
+	}
+	p.membership.Store(&now)
+	return nil
+}
+
+// asRetry returns a cluster's refusal as a [slots.RetryError], which is not permanent. A redigo pool
+// cannot dial another server, so there the refusal stays as it is.
+func (p *Pool) asRetry(refusal error) error {
+	retry := slots.ParseRetry(replyText(refusal), p.address.Endpoint)
+	if retry == nil || p.config.Redigo != nil {
+		return refusal
+	}
+	if m, _ := p.Cluster(); m == nil && retry.To != "" { // its INFO has not said so
+		p.membership.Store(&membership{slots: new(slots.Map)})
+	}
+	return retry
+}
+
+// skipAskingLocked reports whether the next reply is that to the ASKING before a call.
+func (p *Pool) skipAskingLocked(l *link) bool {
+	flight := p.flight.all()
+	l.asked = len(flight) > 0 && flight[0].Asking && !l.asked
+	return l.asked
+}
+
+// Abandon ends a connection that has late replies, because its server has been replaced. It is for
+// package redlock.
+func (p *Pool) Abandon() {
+	p.mu.Lock()
+	l := p.link
+	late := l != nil && l.late > 0
+	p.mu.Unlock()
+	if late {
+		p.broken(l, ErrTimeout)
+	}
+}
