@@ -31,7 +31,7 @@ type cleanup struct {
 	mu        sync.Mutex // guards what follows; taken with that of a lock held, never the other way round
 	awaited   int        // what close waits for: Do, Release, replies to releases, and most leftovers
 	leftovers map[place]*leftover
-	nodes     [lease.MaxNodes]cleanupQueue
+	queues    map[*pool.Pool]*cleanupQueue
 	closed    bool
 	hurried   bool // progress no longer prolongs close
 
@@ -40,7 +40,7 @@ type cleanup struct {
 	progress chan struct{} // signals that a node has deleted keys, and has more to delete
 }
 
-// cleanupQueue paces the retries for one node.
+// cleanupQueue paces the retries for one server, so that a failed shard does not hold up the others.
 type cleanupQueue struct {
 	leftovers int
 	ready     []*leftover   // to be released now
@@ -90,6 +90,7 @@ type place struct {
 // leftover is a lock that has ended, and may have keys on a node.
 type leftover struct {
 	place
+	queue   *cleanupQueue
 	awaited bool          // by close, which does not wait for a failing node within the minimum hold
 	since   time.Duration // when the node was first seen not to be clean
 	sent    time.Duration // when the last retry began
@@ -119,17 +120,20 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	defer c.mu.Unlock()
 	defer c.checkLocked()
 	c.awaited--
-	q := &c.nodes[node]
+	var q *cleanupQueue
 	o := c.leftovers[place{k, node}]
 	if o != nil {
+		q = o.queue
 		q.retried(o, now, r)
+	} else {
+		q = c.queueLocked(k.locker.nodes[node].Server(k.keys[0]))
 	}
 	if len(q.ready) > 0 { // they have waited for this reply
-		k.out.toClean |= 1 << node
+		k.out.toClean = append(k.out.toClean, q)
 	}
 	reached := r != lease.Unsent && r != lease.Unknown
 	if reached {
-		c.reachedLocked(k, node, now)
+		c.reachedLocked(q, k, node, now)
 	}
 	deferred := r == lease.Unsent && q.backlogged(k.routes[node].Stat(), now)
 	if deferred {
@@ -142,7 +146,7 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 	case c.closed, k.config.Compat.DrawToken != nil: // a later lock may have the same token by now
 		return
 	case o == nil:
-		o = &leftover{place: place{k, node}, since: now, pause: minCleanupPause}
+		o = &leftover{place: place{k, node}, queue: q, since: now, pause: minCleanupPause}
 		// Two kinds of release are never dropped, since they cannot pile up. A node that is not reached
 		// grants no more locks, and a pool sends no acquisition while releases wait for room.
 		granted := !reached && k.lease.Nodes[node].Until > now
@@ -160,17 +164,26 @@ func (c *cleanup) answered(k *Lock, node int, now time.Duration, r lease.Result)
 		q.ready, q.extra = append(q.ready, o), 0
 		if q.rest == nil {
 			q.pause = min(max(2*q.pause, minCleanupPause), maxCleanupPause)
-			q.rest = c.after(q.pause, func() { q.rest = nil }, node)
+			q.rest = c.after(q.pause, func() { q.rest = nil }, q)
 		}
 		return
 	}
 	o.pause = min(2*o.pause, maxCleanupPause)
-	c.after(o.pause, func() { q.ready = append(q.ready, o) }, node)
+	c.after(o.pause, func() { q.ready = append(q.ready, o) }, q)
+}
+
+func (c *cleanup) queueLocked(server *pool.Pool) *cleanupQueue {
+	q := c.queues[server]
+	if q == nil {
+		forgetClosed(c.queues)
+		q = new(cleanupQueue)
+		c.queues[server] = q
+	}
+	return q
 }
 
 // reachedLocked ends the backoff of a node that has replied to a release, and notes its progress.
-func (c *cleanup) reachedLocked(k *Lock, node int, now time.Duration) {
-	q := &c.nodes[node]
+func (c *cleanup) reachedLocked(q *cleanupQueue, k *Lock, node int, now time.Duration) {
 	if q.rest != nil {
 		q.rest.Stop()
 	}
@@ -189,27 +202,26 @@ func (c *cleanup) reachedLocked(k *Lock, node int, now time.Duration) {
 
 // after does something to the queue of a node after a pause, with the mutex held, and then goes on with the node.
 // Pauses are random, for many clients may have been cut off at once.
-func (c *cleanup) after(pause time.Duration, do func(), node int) *time.Timer {
+func (c *cleanup) after(pause time.Duration, do func(), q *cleanupQueue) *time.Timer {
 	return time.AfterFunc(pause/2+rand.N(pause/2), func() {
 		c.mu.Lock()
 		do()
 		c.mu.Unlock()
-		c.next(1 << node)
+		c.next(q)
 	})
 }
 
-func (c *cleanup) next(nodes lease.Set) {
-	for node := range nodes.All {
-		for o := c.take(node); o != nil; o = c.take(node) {
+func (c *cleanup) next(queues ...*cleanupQueue) {
+	for _, q := range queues {
+		for o := c.take(q); o != nil; o = c.take(q) {
 			c.release(o)
 		}
 	}
 }
 
-func (c *cleanup) take(node int) *leftover {
+func (c *cleanup) take(q *cleanupQueue) *leftover {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	q := &c.nodes[node]
 	if c.closed || q.inFlight > q.extra || q.rest != nil || len(q.ready) == 0 {
 		return nil
 	}
@@ -233,7 +245,7 @@ func (c *cleanup) release(o *leftover) {
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.nodes[o.node].inFlight--
+		o.queue.inFlight--
 		c.removeLocked(o, now, false)
 		c.checkLocked()
 	})
@@ -261,7 +273,7 @@ func (c *cleanup) removeLocked(o *leftover, now time.Duration, deleted bool) {
 		return
 	}
 	delete(c.leftovers, o.place)
-	c.nodes[o.node].leftovers--
+	o.queue.leftovers--
 	if o.awaited {
 		c.awaited--
 	}

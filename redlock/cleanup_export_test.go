@@ -4,5 +4,5 @@ package redlock
 func (l *Locker) ExhaustLeftovers(node int) {
 	l.cleanup.mu.Lock()
 	defer l.cleanup.mu.Unlock()
-	l.cleanup.nodes[node].leftovers += maxLeftovers
+	l.cleanup.queueLocked(l.nodes[node].Server("")).leftovers += maxLeftovers
 }

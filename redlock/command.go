@@ -71,6 +71,8 @@ func (r *request) translate(result pool.Result) answer {
 	switch {
 	case result.Sent == pool.Never, errors.Is(result.Err, pool.ErrRestarted): // a guard refuses before any write
 		a.Result = lease.Unsent
+	case result.Err != nil && r.lock.spansSlots(result.Err):
+		a.Result, a.err = lease.Unsent, r.lock.adviseHashTag(result.Err)
 	case result.Sent == pool.Maybe:
 		a.Result = lease.Unknown
 	case result.Err != nil:

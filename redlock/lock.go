@@ -67,9 +67,9 @@ type outbox struct {
 	last      lease.Set // those of them that are to get it last
 	lost      error     // a loss to be logged
 	events    []Event
-	notifying int       // events that Release waits for
-	toClean   lease.Set // the nodes for which the clean-up goes on
-	duplicate lease.Set // the nodes whose addresses lead to one server
+	notifying int             // events that Release waits for
+	toClean   []*cleanupQueue // those with which the cleanup goes on
+	duplicate lease.Set       // the nodes whose addresses lead to one server
 }
 
 func (l *Locker) newLock(t *target, token string) *Lock {
@@ -257,7 +257,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 			close(r.done)
 		}
 	}
-	k.locker.cleanup.next(out.toClean)
+	k.locker.cleanup.next(out.toClean...)
 	for node := range out.duplicate.All {
 		k.routes[node].Reconnect()
 	}

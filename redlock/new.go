@@ -19,6 +19,7 @@ import (
 
 // New returns a Locker on the nodes at addrs: an odd number of independent Redis masters, each "host:port" or a
 // redis://, rediss:// (TLS) or unix:// URL (see [pool.ParseAddress]). 3 or 5 nodes survive the loss of 1 or 2.
+// A Sentinel group (redis+sentinel://) is one node, and so is a Redis Cluster, given by any of its members.
 // An element may be a list, such as the text of an environment variable (see [pool.SplitAddresses]).
 //
 // Clients with different lists do not exclude each other. To add or replace a node,
@@ -94,8 +95,10 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l.jobs, l.ops, l.reports, l.closed = gate.New(), gate.New(), gate.New(), make(chan struct{})
 	l.lines.byKey = make(map[lineKey]*line)
 	l.cleanup.leftovers = make(map[place]*leftover)
+	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
 	l.queues = queues{
-		locker: l, waiters: map[string]*waiter{}, mute: scripts.Mute + strconv.FormatUint(rand.Uint64(), 36),
+		locker: l, servers: map[*pool.Pool]*queueServer{},
+		waiters: map[string]*waiter{}, mute: scripts.Mute + strconv.FormatUint(rand.Uint64(), 36),
 		contended: map[string]time.Duration{}, looks: map[string]*time.Timer{}, passed: map[string]time.Duration{},
 	}
 	var claims node.Claims

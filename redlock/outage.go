@@ -51,13 +51,13 @@ const hiccup = 50 * time.Millisecond
 // hangs reports whether the deadline of ctx has passed while a quorum was overdue, having been
 // silent for so long. A deadline can also cut short a healthy round trip, and a caller that cancels
 // has a reason of its own: neither is an outage.
-func (l *Locker) hangs(ctx context.Context, silence time.Duration) bool {
+func (l *Locker) hangs(ctx context.Context, key string, silence time.Duration) bool {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return false
 	}
 	usual := make([]time.Duration, len(l.nodes))
 	for node := range usual {
-		usual[node] = l.queues.callTimeout(node)
+		usual[node] = l.queues.callTimeout(node, key)
 	}
 	slices.Sort(usual)
 	return silence > usual[lease.Quorum(len(usual))-1]+hiccup

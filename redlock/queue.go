@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"hash/fnv"
+	"maps"
 	"math"
 	"regexp"
 	"strconv"
@@ -29,18 +30,34 @@ type queues struct {
 	locker *Locker
 	mute   string // our name at a node that cannot call our waiters
 
-	mu    sync.Mutex // guards what follows; taken with that of a lock held, never the other way round
-	nodes [lease.MaxNodes]struct {
-		listening bool          // we have asked for a subscription
-		process   string        // our name at the node; "": not known yet
-		lost      bool          // the subscription has ended, or the node refuses it
-		full      time.Duration // until when waiters do not queue there, because it refuses all writes
-	}
+	mu        sync.Mutex // guards what follows; taken with that of a lock held, never the other way round
+	servers   map[*pool.Pool]*queueServer
 	waiters   map[string]*waiter
 	last      int                      // the number of the newest waiter
 	contended map[string]time.Duration // until when callers who want a key begin with its queue
 	looks     map[string]*time.Timer   // by key, after the latest call (see follow)
 	passed    map[string]time.Duration // when our release has called somebody
+}
+
+// queueServer is what is known of a server at which our waiters have queued.
+type queueServer struct {
+	process string        // our name at the server; "": not known yet
+	lost    bool          // the subscription has ended, or the server refuses it
+	full    time.Duration // until when waiters do not queue there, because it refuses all writes
+}
+
+// forgetClosed removes the servers that have left their cluster.
+func forgetClosed[V any](servers map[*pool.Pool]V) {
+	maps.DeleteFunc(servers, func(p *pool.Pool, _ V) bool { return p.Stat().State == pool.Closed })
+}
+
+func (q *queues) server(p *pool.Pool) queueServer {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if s := q.servers[p]; s != nil {
+		return *s
+	}
+	return queueServer{}
 }
 
 // waiter is the head of a line (see lines), and its place in a queue.
@@ -76,13 +93,12 @@ func (w *waiter) notify(n news) {
 }
 
 // subscribed notes that the node can call our waiters from now on, or cannot. Calls and the queue may be lost.
-func (q *queues) subscribed(node int, process string, err error) {
+func (q *queues) subscribed(node int, n *queueServer, process string, err error) {
 	if pool.Permanent(err) {
 		process = q.mute
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := &q.nodes[node]
 	if err != nil && n.lost && n.process == process {
 		return // it is known
 	}
@@ -102,7 +118,7 @@ func (q *queues) called(number string) {
 }
 
 // refusesWrites finds the errors of a node that keeps no queue for anybody.
-var refusesWrites = regexp.MustCompile("OOM command|MISCONF|NOREPLICAS|READONLY")
+var refusesWrites = regexp.MustCompile("OOM command|Out of memory|MISCONF|NOREPLICAS|READONLY")
 
 // fullFor is for how long waiters queue elsewhere after such an error.
 const fullFor = time.Minute
@@ -110,12 +126,15 @@ const fullFor = time.Minute
 // process returns our name at the node, "" if that is not known yet. The first call subscribes. Waiters get news when
 // the name changes.
 func (q *queues) process(node int, key string) string {
+	p := q.locker.nodes[node].Server(key)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := &q.nodes[node]
-	if !n.listening {
-		n.listening = true
-		q.locker.nodes[node].Server(key).Listen(func(process string, err error) { q.subscribed(node, process, err) }, q.called)
+	n := q.servers[p]
+	if n == nil {
+		forgetClosed(q.servers)
+		n = new(queueServer)
+		q.servers[p] = n
+		p.Listen(func(process string, err error) { q.subscribed(node, n, process, err) }, q.called)
 	}
 	return n.process
 }
@@ -141,7 +160,7 @@ func (q *queues) forget(w *waiter) {
 // have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is called for so long.
 func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
 	node := q.locker.queueNode(key)
-	process, timeout := q.process(node, key), q.callTimeout(node)
+	process, timeout := q.process(node, key), q.callTimeout(node, key)
 	needs := timeout
 	if process == q.mute {
 		needs = max(needs, w.polls)
@@ -163,7 +182,7 @@ func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
 // leave takes the waiter out of its queue. If it was called for nothing, the next is called.
 func (q *queues) leave(w *waiter) {
 	if w.key != "" {
-		q.send(w.node, scripts.Leave(w.key, w.member, q.callTimeout(w.node)), w.key, nil)
+		q.send(w.node, scripts.Leave(w.key, w.member, q.callTimeout(w.node, w.key)), w.key, nil)
 		w.key = ""
 	}
 }
@@ -178,8 +197,11 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 		case place.Left > 0:
 			q.cancelLook(key)
 		case r.Err != nil && refusesWrites.MatchString(r.Err.Error()):
+			p := q.locker.nodes[node].Server(key)
 			q.mu.Lock()
-			q.nodes[node].full = q.locker.now() + fullFor
+			if s := q.servers[p]; s != nil {
+				s.full = q.locker.now() + fullFor
+			}
 			q.mu.Unlock()
 		}
 		if w != nil {
@@ -210,7 +232,7 @@ func (q *queues) look(key string, nodes lease.Set, pause time.Duration) *time.Ti
 		if q.locker.ops.Enter() {
 			defer q.locker.ops.Done()
 			for node := range nodes.All {
-				q.send(node, scripts.Look(key, q.callTimeout(node)), key, nil)
+				q.send(node, scripts.Look(key, q.callTimeout(node, key)), key, nil)
 			}
 		}
 	})
@@ -226,13 +248,15 @@ func (q *queues) cancelLook(key string) {
 }
 
 // callTimeout returns how long a waiter that was called may take to come: four usual round trips.
-func (q *queues) callTimeout(node int) time.Duration {
-	limit := 4 * q.locker.nodes[node].Stat().RoundTrip // the machine may have slept during one
+func (q *queues) callTimeout(node int, key string) time.Duration {
+	limit := 4 * q.locker.nodes[node].Server(key).Stat().RoundTrip // the machine may have slept during one
 	return min(limit, q.locker.config.Node.Timeout, longestPause) + 5*time.Millisecond
 }
 
 // arrivalTimeout returns after how long a called waiter has come, or will not. The node may wait longer than callTimeout.
-func (q *queues) arrivalTimeout(node int) time.Duration { return q.callTimeout(node) * 3 / 2 }
+func (q *queues) arrivalTimeout(node int, key string) time.Duration {
+	return q.callTimeout(node, key) * 3 / 2
+}
 
 // releaseCalled notes that a release of ours has called a waiter, who has so long to come.
 func (q *queues) releaseCalled(key string, node int, timeout time.Duration) {
@@ -291,13 +315,10 @@ func (q *queues) isContended(key string) bool {
 // alike, by whatever address. We leave out nodes that do not reply in time, refuse writes or cannot call our waiters.
 // Others may well queue at a node that has never replied to us.
 func (l *Locker) queueNodes(key string) (ours, usual int) {
-	l.queues.mu.Lock()
-	nodes := l.queues.nodes
-	l.queues.mu.Unlock()
 	of, most, reached, fallback := hash(key), uint64(0), uint64(0), uint64(0)
 	for i, n := range l.nodes {
 		p := n.Server(key)
-		stat, node := p.Stat(), &nodes[i]
+		stat, node := p.Stat(), l.queues.server(p)
 		server := stat.Identity.Server
 		if server == 0 {
 			server = hash(p.Host())

@@ -111,7 +111,7 @@ func (k *Lock) callWaitersLocked(r *request) {
 	for _, key := range k.keys {
 		ours, usual := k.locker.queueNodes(key)
 		r.queueNodes |= 1<<ours | 1<<usual // if they differ, we cannot use the usual node, but others may
-		timeout = max(timeout, q.callTimeout(ours))
+		timeout = max(timeout, q.callTimeout(ours, key))
 		if key == k.waitedFor || q.passedAt(key) >= k.asked { // we may have overtaken the waiter that we had called
 			q.markContended(key)
 		}

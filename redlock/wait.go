@@ -75,7 +75,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 // that was cut short. The last complete attempt knows more, unless the nodes have hung since.
 func (l *Locker) gaveUp(ctx context.Context, t *target, line *line, cut *QuorumError) error {
 	last, silence := line.last.Load(), line.silence(l.now())
-	if (last == nil || last.is(ErrTaken)) && l.hangs(ctx, silence) {
+	if (last == nil || last.is(ErrTaken)) && l.hangs(ctx, t.keys[0], silence) {
 		last = cmp.Or(cut, l.nothingSent("acquire", t.names, nil)).asOutage()
 	}
 	return l.interrupted(ctx, t, cmp.Or(last, cut))
@@ -124,7 +124,7 @@ func (l *Locker) await(ctx context.Context, done <-chan struct{}, timeout <-chan
 
 // letPass gives a waiter that was called the time to come: we are awake, and would always be faster.
 func (l *Locker) letPass(ctx context.Context, key string) {
-	l.await(ctx, nil, time.After(briefly(ctx, l.queues.arrivalTimeout(l.queueNode(key)))))
+	l.await(ctx, nil, time.After(briefly(ctx, l.queues.arrivalTimeout(l.queueNode(key), key))))
 }
 
 // attemptOnce makes a single attempt. If others wait, it lets them pass first.
@@ -138,7 +138,7 @@ func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
 	k, err := l.attempt(ctx, t)
 	if k != nil && err != nil {
 		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
-		if failed.Ended != nil && !failed.quorumReplied() && l.hangs(ctx, l.now()-k.attempt.began) {
+		if failed.Ended != nil && !failed.quorumReplied() && l.hangs(ctx, t.keys[0], l.now()-k.attempt.began) {
 			return k, failed.asOutage()
 		}
 	}
@@ -250,7 +250,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string) {
 		if !l.queues.join(w, key, l.now()-c.asked, quiet) { //nolint:contextcheck // the subscription outlives this call
 			return poll
 		}
-		return briefly(ctx, DefaultMinRetryDelay+l.queues.callTimeout(w.node)) // unless it replies; it may hang
+		return briefly(ctx, DefaultMinRetryDelay+l.queues.callTimeout(w.node, key)) // unless it replies; it may hang
 	}
 
 	timer := time.NewTimer(join())
@@ -311,11 +311,11 @@ func (c *contender) delays(ctx context.Context, node int) (delay, poll, quiet ti
 	poll = max(delay, c.locker.lines.leastPause())
 	switch {
 	case c.last == nil: // no node was asked, so the lock may be free: only the first waiter has to have a chance
-		poll = briefly(ctx, min(poll, q.arrivalTimeout(node)))
+		poll = briefly(ctx, min(poll, q.arrivalTimeout(node, c.wanted)))
 	case c.last.Granted > 0 || c.last.Nodes[node].Vote == VoteFailed || c.waiter.called:
 		// Others may have the votes of other nodes. Then a call means nothing, even if the key is free at this one.
 		// They need about as long as we did, unless we waited for a node that hangs.
-		others := min(max(c.took, minRoundTrip), q.callTimeout(node))
+		others := min(max(c.took, minRoundTrip), q.callTimeout(node, c.wanted))
 		c.splits++
 		poll = min(poll, 1+rand.N(others<<min(c.splits, 16)))
 		quiet = poll
@@ -342,8 +342,8 @@ const lostCall = 5 * time.Second
 // those before them. It resets splits when it finds the key held.
 func (c *contender) pause(ctx context.Context, delay, quiet time.Duration, place scripts.Joined) time.Duration {
 	q, least := &c.locker.queues, c.locker.lines.leastPause()
-	arrival := q.arrivalTimeout(c.waiter.node) // by then, a waiter that was called has come, or will not
-	mute := c.waiter.process == q.mute         // nobody can call us
+	arrival := q.arrivalTimeout(c.waiter.node, c.wanted) // by then, a waiter that was called has come, or will not
+	mute := c.waiter.process == q.mute                   // nobody can call us
 	switch {
 	case c.last == nil, mute && c.attempts == 0: // a waiter that was called may have come and gone
 		return briefly(ctx, max(arrival, min(place.Coming, lostCall), least))

@@ -31,7 +31,7 @@ func (l *Locker) Watching() (watching bool) {
 func (l *Locker) Leftovers(node int) int {
 	l.cleanup.mu.Lock()
 	defer l.cleanup.mu.Unlock()
-	return l.cleanup.nodes[node].leftovers
+	return l.cleanup.queueLocked(l.nodes[node].Server("")).leftovers
 }
 
 // Awaited returns how many replies to releases are outstanding.

@@ -1,0 +1,47 @@
+package redlock_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+func TestWaitingAndSeveralNamesOnACluster(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(3, 0)
+	require.NoError(t, err)
+	connect := func() *redlock.Locker {
+		l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour),
+			redlock.WithRetryDelay(time.Hour, time.Hour), redlock.WithMaxWait(time.Minute))
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, l.Close()) })
+		return l
+	}
+	holder, waiter := connect(), connect()
+
+	for shard, name := range []string{"b", "c", "a"} {
+		k, err := holder.Acquire(t.Context(), name)
+		require.NoError(t, err)
+		woken := make(chan error, 1)
+		go func() { _, err := waiter.Acquire(t.Context(), name); woken <- err }()
+		require.Eventually(t, func() bool {
+			master := c.Shards[shard].Master
+			queues, _ := redis.Strings(master.Do("KEYS", "redlock:queue:*"))
+			channels, _ := redis.Strings(master.Do("PUBSUB", "CHANNELS"))
+			return len(queues) == 1 && len(channels) == 1
+		}, time.Minute, 10*time.Millisecond, "the waiter queues and listens at the name's own shard")
+		require.NoError(t, k.Release(t.Context()))
+		require.NoError(t, <-woken)
+	}
+
+	_, err = holder.AcquireAll(t.Context(), []string{"account:1", "account:2"})
+	require.ErrorContains(t, err, `"{account}:1", "{account}:2"`)
+	_, err = holder.AcquireAll(t.Context(), []string{"{account}:1", "{account}:2"}, redlock.WithFencing(true))
+	require.NoError(t, err)
+	require.Zero(t, holder.CleanupsPending())
+}
