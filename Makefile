@@ -87,6 +87,7 @@ test-all: check-go race-note ## the rest: the race detector, every fault, every 
 		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test -count=1 -timeout=20m $(TESTFLAGS) ./matrix ./history) || exit 1; \
 	done
 	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) ./endurance ./recipes
+	cd integration && go test -count=1 -timeout=20m $(TESTFLAGS) ./failover
 	go test -timeout=40m ./internal/lease -everything
 	@$(MAKE) --no-print-directory soak HISTORIES=4000
 	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust $(MUTANTFLAGS)'
@@ -116,6 +117,16 @@ LENGTH ?= 1h
 .PHONY: hour
 hour: check-go ## use locks in every way for an hour (LENGTH) while processes and nodes fail, and print a report
 	cd integration && go test ./endurance -count=1 -timeout=0 -v -run '^TestAnHourOfEverything$$' $(TESTFLAGS) -length $(LENGTH)
+
+ACCIDENTS ?= 500
+
+.PHONY: accidents
+accidents: check-go ## test the failover guard with ACCIDENTS (500) random accidents on real servers
+	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 50 $(TESTFLAGS)
+
+.PHONY: failover-table
+failover-table: check-go ## print what each accident of a replicated Redis does to this and other lock libraries
+	@cd bench && go run ./failover
 
 MUTANTFLAGS ?=
 

@@ -136,7 +136,7 @@ func (r *report) svg() string {
 		switch subject {
 		case nameOurs, nameOursTenAll:
 			return "#2e7d4f"
-		case nameFloor, nameHealthy, nameFencing, nameOneByOne:
+		case nameFloor, nameHealthy, nameFencing, nameGuard, nameOneByOne:
 			return "#9aa5b1"
 		case nameBSM:
 			return "#c48a1c"

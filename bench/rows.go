@@ -254,6 +254,32 @@ func openedOurs(addrs []string, opts ...redlock.Option) func() (locks, error) {
 	return func() (locks, error) { return openOurs(addrs, opts...) }
 }
 
+// openedGuarded waits out the pause with which the failover guard begins on a server.
+func openedGuarded(addrs []string) func() (locks, error) {
+	return func() (locks, error) {
+		l, err := openOurs(addrs, redlock.WithFailoverGuard(lockTTL))
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 3*lockTTL)
+		defer cancel()
+		k, err := l.wait(ctx, freshName())
+		if err == nil {
+			err = k.release(ctx)
+		}
+		if err != nil {
+			return nil, errors.Join(err, l.close())
+		}
+		return l, nil
+	}
+}
+
+// guardSubjects make pairs on the first of the nodes, without and with the failover guard.
+func guardSubjects(goroutines int, addrs []string) []subject {
+	first := addrs[:min(1, len(addrs))] // there may be none when the rows are only listed
+	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameGuard, goroutines, openedGuarded(first))}
+}
+
 func openedRedigo(addrs []string, options ...redsync.Option) func() (locks, error) {
 	return func() (locks, error) { return openRedigo(addrs, options...), nil }
 }
@@ -396,6 +422,12 @@ func pairRows(n *nodes, quick bool) []*row {
 			pairs(nameFencing, g, openedOurs(five, redlock.WithFencing(true))),
 		}})
 	}
+	add(&row{key: "guard-64", title: "failover guard, 1 node, 64 goroutines", subjects: guardSubjects(64, five)})
+	far := slices.Max(distances)
+	add(&row{
+		key: "guard-away", title: fmt.Sprintf("failover guard, 1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
+		note: "a third round trip would make it 1.5×",
+	})
 	add(&row{key: "ten", title: "10 names at once, 1 goroutine", unit: "ten pairs", rounds: min(rounds, 5), subjects: []subject{
 		of(nameOursTenAll, 1, openedOurs(five), allAtOnce),
 		of(nameOneByOne, 1, openedOurs(five), oneByOne),

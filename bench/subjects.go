@@ -37,6 +37,7 @@ const (
 	nameRueidis    = "rueidislock, 1 node"
 	nameFloor      = "floor"
 	nameFencing    = "with fencing"
+	nameGuard      = "with the failover guard"
 	nameOneByOne   = "10 × TryAcquire"
 	nameTheirTen   = "redsync, 10 ×"
 	nameOursTenAll = "TryAcquireAll of 10"

@@ -91,7 +91,7 @@ func (c *Cluster) settle(shards ...*Group) error {
 			return err
 		}
 		for _, s := range g.Replicas {
-			if err := await("a replica to meet its master", func() (bool, error) {
+			if err := Await("a replica to meet its master", func() (bool, error) {
 				_, err := s.Do("CLUSTER", "REPLICATE", id)
 				return err == nil, err
 			}); err != nil {
@@ -105,7 +105,7 @@ func (c *Cluster) settle(shards ...*Group) error {
 			return err
 		}
 	}
-	return await("the cluster to agree", c.agrees)
+	return Await("the cluster to agree", c.agrees)
 }
 
 func (c *Cluster) agrees() (bool, error) {

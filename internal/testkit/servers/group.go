@@ -29,7 +29,7 @@ func (l *Lab) Replica(master *Server, settings ...string) (*Server, error) {
 // awaitReplication also waits for the stream to flow, as a cluster does not promote a replica that
 // has received nothing.
 func (s *Server) awaitReplication() error {
-	return await("replication to "+s.Addr(), func() (bool, error) {
+	return Await("replication to "+s.Addr(), func() (bool, error) {
 		fields, err := s.Info()
 		flows := fields["cluster_enabled"] != "1" || fields["slave_repl_offset"] != "0"
 		return fields["master_link_status"] == "up" && flows, err
@@ -72,7 +72,7 @@ func (l *Lab) Group(name string, replicas, sentinels int, settings ...string) (*
 			return nil, err
 		}
 	}
-	return g, await("the Sentinels to know the group", func() (bool, error) { return g.known(name) })
+	return g, Await("the Sentinels to know the group", func() (bool, error) { return g.known(name) })
 }
 
 func (g *Group) known(name string) (bool, error) {

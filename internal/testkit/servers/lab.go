@@ -68,8 +68,8 @@ func (l *Lab) Close() (err error) {
 	return err
 }
 
-// await polls until done reports true, and returns the error that came with that.
-func await(what string, done func() (bool, error)) error {
+// Await polls until done reports true, and returns the error that came with that.
+func Await(what string, done func() (bool, error)) error {
 	deadline := time.Now().Add(patience)
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		ok, err := done()

@@ -68,7 +68,7 @@ func (p *Process) Freeze() error {
 	if err := p.signal(sigStop); err != nil {
 		return err
 	}
-	return await("the process to freeze", func() (bool, error) {
+	return Await("the process to freeze", func() (bool, error) {
 		state, known := ProcessState(p.pid)
 		return !known || state == 'T', nil
 	})

@@ -77,7 +77,7 @@ func (s *Server) launch() error {
 		return err
 	}
 	s.Process = p
-	err = await(s.Addr(), func() (bool, error) {
+	err = Await(s.Addr(), func() (bool, error) {
 		if !p.Alive() {
 			return true, errors.New("the server has ended")
 		}

@@ -8,7 +8,7 @@ import (
 
 func requireRole(t *testing.T, s *Server, role string) {
 	t.Helper()
-	require.NoError(t, await(role, func() (bool, error) {
+	require.NoError(t, Await(role, func() (bool, error) {
 		fields, err := s.Info()
 		return fields["role"] == role, err
 	}))
