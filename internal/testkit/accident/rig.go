@@ -2,9 +2,11 @@ package accident
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -27,6 +29,9 @@ const MasterName = "locks"
 // The Sentinels' down-after-milliseconds. It is short only while the master is meant to be down, so
 // that a busy machine causes no failover that the Rig does not know of.
 const downSoon, downNever = "2000", "600000"
+
+// electionTime is how long the Sentinels get to elect a leader. Their votes can split again and again.
+const electionTime = 10 * time.Second
 
 // A Site is what a client is configured with: one address, or those of the Sentinels.
 type Site struct {
@@ -73,6 +78,7 @@ func (r *Rig) startSentinels(lab *servers.Lab) error {
 		if err != nil {
 			return err
 		}
+		_, _ = s.Do("SENTINEL", "DEBUG", "info-period", 500) // Before Redis 7, repairs take 10 s.
 		r.sentinels = append(r.sentinels, s)
 	}
 	for _, s := range r.sentinels {
@@ -111,12 +117,11 @@ func (r *Rig) await(what string, done func() (bool, error)) {
 
 // do repeats a command until it succeeds, since Sentinels disconnect the clients of a server that
 // they reconfigure.
-func (r *Rig) do(s *servers.Server, command string, args ...any) (reply any) {
-	r.await(command, func() (_ bool, err error) {
-		reply, err = s.Do(command, args...)
+func (r *Rig) do(s *servers.Server, command string, args ...any) {
+	r.await(command, func() (bool, error) {
+		_, err := s.Do(command, args...)
 		return err == nil, err
 	})
-	return reply
 }
 
 // catchUp waits until the replica has what the master has now.
@@ -160,7 +165,7 @@ func (r *Rig) failOver() {
 		return
 	}
 	r.setDownAfter(downSoon)
-	r.awaitPromotion()
+	r.awaitPromotion(electionTime)
 	r.setDownAfter(downNever)
 }
 
@@ -170,14 +175,7 @@ func (r *Rig) switchOver() {
 		r.promote(r.names...)
 		return
 	}
-	r.await("a Sentinel to fail over", func() (bool, error) {
-		if done, err := r.promoted(r.sentinels[0]); done || err != nil {
-			return done, err
-		}
-		_, err := r.sentinels[0].Do("SENTINEL", "FAILOVER", MasterName) // refused while one is under way
-		return false, err
-	})
-	r.awaitPromotion()
+	r.awaitPromotion(0)
 }
 
 func (r *Rig) setDownAfter(ms string) {
@@ -186,15 +184,31 @@ func (r *Rig) setDownAfter(ms string) {
 	}
 }
 
-func (r *Rig) promoted(sentinel *servers.Server) (bool, error) {
-	addr, err := redis.Strings(sentinel.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MasterName))
-	return strings.Join(addr, ":") == r.replica.Addr(), err
-}
-
-func (r *Rig) awaitPromotion() {
-	for _, s := range r.sentinels {
-		r.await("the Sentinels to name the new master", func() (bool, error) { return r.promoted(s) })
-	}
+// awaitPromotion waits until all Sentinels have made the replica their master. After the given time
+// it orders a failover whenever none is under way, as one can be aborted.
+func (r *Rig) awaitPromotion(orderAfter time.Duration) {
+	began := time.Now()
+	r.await("the Sentinels to name the new master", func() (bool, error) {
+		var behind error
+		idle := true
+		for _, s := range r.sentinels {
+			// One reply has both facts. Between two a failover could end, and an order would undo it.
+			master, err := redis.StringMap(s.Do("SENTINEL", "MASTER", MasterName))
+			if err != nil {
+				return false, err
+			}
+			promoted := net.JoinHostPort(master["ip"], master["port"]) == r.replica.Addr()
+			idle = idle && !promoted && !strings.Contains(master["flags"], "failover_in_progress")
+			if !promoted {
+				behind = errors.Join(behind, fmt.Errorf("%s has %v", s.Addr(), master))
+			}
+		}
+		if idle && time.Since(began) >= orderAfter {
+			_, err := r.sentinels[0].Do("SENTINEL", "FAILOVER", MasterName)
+			return false, errors.Join(err, behind)
+		}
+		return behind == nil, behind
+	})
 	r.master, r.replica = r.replica, r.master
 }
 
@@ -211,4 +225,15 @@ func (r *Rig) repair() {
 		p.Retarget(r.master.Addr())
 	}
 	r.catchUp()
+	// A Sentinel that has not seen the demotion takes the next promotion for a stray master, and undoes it.
+	for _, s := range r.sentinels {
+		r.await("the Sentinels to see the replica", func() (bool, error) {
+			replicas, err := redis.Values(s.Do("SENTINEL", "REPLICAS", MasterName))
+			if len(replicas) == 0 {
+				return false, err
+			}
+			replica, err := redis.StringMap(replicas[0], nil)
+			return replica["role-reported"] == "slave" && replica["master-link-status"] == "ok", err
+		})
+	}
 }
