@@ -15,9 +15,12 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// refreshPause is the least time between two refreshes that failures and redirects ask for. A
-// refresh is one command on an open connection, and an unused node makes none.
-const refreshPause = 200 * time.Millisecond
+// A refresh is one command on an open connection. A node whose masters work makes none unasked.
+const (
+	refreshPause  = 200 * time.Millisecond // the least time between two refreshes
+	maxWatchPause = 5 * time.Second        // the most, while a master fails
+	watchDivisor  = 64                     // between these, the pause is this part of the failure's age
+)
 
 // refresh is the state of the goroutine that reads the slot map again.
 type refresh struct{ running, wanted bool }
@@ -38,22 +41,37 @@ func (n *cluster) requestRefreshLocked() {
 		return
 	}
 	n.refresh.running = true
-	go func() {
-		defer n.work.Done()
-		for n.takeRefresh() {
-			_ = n.Refresh(n.work.Closing) // the next failure or redirect asks again
-			if !n.sleep(refreshPause) {
-				return
-			}
-		}
-	}()
+	go n.keepRefreshing()
 }
 
-func (n *cluster) takeRefresh() bool {
+// keepRefreshing reads the map whenever that is asked for, and also for as long as a master fails.
+// Nobody announces its successor, so otherwise a renewal or release would have to fail to find it.
+func (n *cluster) keepRefreshing() {
+	defer n.work.Done()
+	began := n.clock.Elapsed()
+	for due := began; ; {
+		state := n.takeRefresh()
+		if !state.running {
+			return
+		}
+		if now := n.clock.Elapsed(); state.wanted || now >= due {
+			_ = n.Refresh(n.work.Closing) // the next failure or redirect asks again
+			due = now + min((now-began)/watchDivisor, maxWatchPause)
+		}
+		if !n.sleep(refreshPause) {
+			return
+		}
+	}
+}
+
+// takeRefresh takes the pending request, if any, and decides whether the goroutine goes on.
+func (n *cluster) takeRefresh() refresh {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.refresh = refresh{running: n.refresh.wanted}
-	return n.refresh.running
+	state := n.refresh
+	state.running = state.wanted || slices.ContainsFunc(n.masters, func(p *pool.Pool) bool { return !usable(p) })
+	n.refresh = refresh{running: state.running}
+	return state
 }
 
 // sleep returns false if the node was closed first.
@@ -117,7 +135,12 @@ func (n *cluster) readMap(ctx context.Context, from *pool.Pool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil && n.masters == nil {
-		n.owners = nil // without a map, only a redirect can lead away from a master that has failed
+		// Without a map, only a redirect can lead away from a master that has failed.
+		for slot, p := range n.owners {
+			if p != nil && !usable(p) {
+				n.owners[slot] = nil
+			}
+		}
 	}
 	n.applyLocked(m)
 	return cmp.Or(r.Err, err)

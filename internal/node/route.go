@@ -11,8 +11,8 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// A command is retried so many times at most, and only within its node timeout. Redirects are
-// followed at once; other retries back off up to maxRetryPause.
+// A command is retried so many times at most, and after a refusal only within its node timeout.
+// Redirects are followed at once; other retries back off up to maxRetryPause.
 const (
 	maxRetries    = 20
 	maxRetryPause = 64 * time.Millisecond
