@@ -157,6 +157,9 @@ func startNodes() (_ *nodes, end func() error, err error) {
 		return nil, nil, err
 	}
 	ends = append(ends, n.sick.close)
+	if n.sharded, err = startSharded(&healthy.lab); err != nil {
+		return nil, nil, err
+	}
 	for _, delay := range distances {
 		for _, addr := range n.healthy {
 			p, err := proxy.Start(addr)

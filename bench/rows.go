@@ -334,6 +334,8 @@ func allAtOnce(ctx context.Context, l locks, _ int) error {
 type nodes struct {
 	healthy []string // five
 	sick    *cluster // five that may be hung
+	// sharded are the masters of Redis Clusters, by their number.
+	sharded map[int][]string
 	// distant are the healthy ones behind proxies, so far away.
 	distant map[time.Duration][]string
 }
@@ -428,6 +430,10 @@ func pairRows(n *nodes, quick bool) []*row {
 		key: "guard-away", title: fmt.Sprintf("failover guard, 1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
 		note: "a third round trip would make it 1.5×",
 	})
+	add(&row{key: "cluster-64", title: "Redis Cluster of 3 shards, 64 goroutines", subjects: []subject{
+		pairs(nameOurs, 64, openedOursSharded(n.sharded[3])),
+		pairs(nameGoRedis, 64, openedGoRedisSharded(n.sharded[3], 64)),
+	}})
 	add(&row{key: "ten", title: "10 names at once, 1 goroutine", unit: "ten pairs", rounds: min(rounds, 5), subjects: []subject{
 		of(nameOursTenAll, 1, openedOurs(five), allAtOnce),
 		of(nameOneByOne, 1, openedOurs(five), oneByOne),
