@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
@@ -47,6 +48,8 @@ var codes = []struct {
 }{
 	{"READONLY", kindReadonly},
 	{"OOM", kindOOM},
+	{"Out of memory", kindOOM},
+	{"ERR Out of memory", kindOOM},
 	{"MISCONF", kindMisconf},
 	{"NOREPLICAS", kindNoReplicas},
 	{"LOADING", kindLoading},
@@ -54,19 +57,31 @@ var codes = []struct {
 	{"WRONGTYPE", kindWrongType},
 	{"NOAUTH", kindDenied},
 	{"WRONGPASS", kindDenied},
+	{"ERR WRONGPASS", kindDenied},
+	{"ERR NOAUTH", kindDenied},
 	{"DENIED", kindDenied},
 	{"NOPERM", kindDenied},
 	{"The user executing the script", kindDenied},     // ACL, from within a script, before 7.0
 	{"ERR The user executing the script", kindDenied}, // the same
 	{"ERR ACL failure in script", kindDenied},         // the same, since 7.2
 	{"MOVED", kindCluster},
+	{"ASK ", kindCluster},
+	{"TRYAGAIN", kindCluster},
+	{"the same Redis Cluster", kindCluster},
+	{"ERR CROSSSLOT", kindCluster},
 	{"CROSSSLOT", kindCluster},
 	{"CLUSTERDOWN", kindCluster},
 }
 
 // disables reports whether a node that replies with this error grants no lock at all. WRONGTYPE is about one
 // name. Failures of the connection are left out, because [redlock.NodeChanged] reports them.
-func (k kind) disables() bool { return k >= kindReadonly && k <= kindAnswer && k != kindWrongType }
+func disables(err error) bool {
+	k := kindOf(err)
+	return k >= kindReadonly && k <= kindAnswer && k != kindWrongType && !aboutOneLock.MatchString(err.Error())
+}
+
+// aboutOneLock matches the refusals of a cluster that grants other locks meanwhile.
+var aboutOneLock = regexp.MustCompile(`\b(ASK|TRYAGAIN|CROSSSLOT) `)
 
 // kindOf sorts the cause of a vote.
 func kindOf(err error) kind {

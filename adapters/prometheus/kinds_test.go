@@ -44,6 +44,9 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 		{errors.New("READONLY You can't write"), "readonly"},
 		{redis.Error("MOVED 1234 10.0.0.1:6379"), "cluster"},
 		{redis.Error("ERR max number of clients reached"), "answer"},
+		{errors.New("ASK 1 127.0.0.1:1"), "cluster"},
+		{errors.New("TRYAGAIN Multiple keys"), "cluster"},
+		{redis.Error("ERR Out of memory"), "oom"},
 		{errors.New("what else"), "other"},
 	} {
 		c, read := newCollector(t)

@@ -103,7 +103,7 @@ func (n *node) tested(v *redlock.NodeError, at time.Duration) {
 	case redlock.VoteGranted, redlock.VoteRefused:
 		n.disabled.Store(0)
 	case redlock.VoteFailed:
-		if kindOf(v.Err).disables() {
+		if disables(v.Err) {
 			n.disabled.Store(int64(at + disabledFor))
 		}
 	case redlock.VotePending, redlock.VoteUnknown:

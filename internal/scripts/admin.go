@@ -7,14 +7,18 @@ import (
 	"time"
 )
 
-// Inspect reads the keys.
-func Inspect(keys []string) *Call {
-	args := make([]any, len(keys))
-	for i, key := range keys {
-		args[i] = key
+// Inspect reads a lock's key, and those of its side keys that the server allows.
+func Inspect(key string) *Call {
+	var call *Call
+	for _, prefixes := range [][]string{nil, {queuePrefix}, {counterPrefix}, {counterPrefix, queuePrefix}} {
+		fuller := newCall(inspect, withSideKeys([]string{key}, prefixes...))
+		fuller.Bare, call = call, fuller
 	}
-	return newCall(inspect, nil, args...)
+	return call
 }
+
+// Guardable fails if the failover guard could not work on the server of the key.
+func Guardable(key string) *Call { return newCall(guardable, []string{key}) }
 
 // Inspected is the state of one key on a node.
 type Inspected struct {
@@ -34,34 +38,29 @@ const (
 	ttlTrouble = -3
 )
 
-// ParseInspect reads the reply to [Inspect] of keys keys.
-func ParseInspect(reply any, keys int) ([]Inspected, error) {
-	const fields = 4
-	elements, ok := reply.([]any)
-	if !ok || len(elements) != fields*keys {
-		return nil, unexpected(inspect, reply)
+// ParseInspect reads the reply to [Inspect].
+func ParseInspect(reply any) (Inspected, error) {
+	elements, _ := reply.([]any)
+	if len(elements) != 4 {
+		return Inspected{}, unexpected(inspect, reply)
 	}
-	all := make([]Inspected, keys)
-	for i := range all {
-		value, isText := elements[fields*i].([]byte)
-		ttl, isTTL := parseTTL(elements[fields*i+1])
-		fence, isFence := elements[fields*i+2].(int64)
-		waiters, isCount := elements[fields*i+3].(int64)
-		if !isText || !isFence || fence < 0 || fence >= maxFence || !isCount || waiters < 0 || waiters >= maxWaiters {
-			return nil, unexpected(inspect, reply)
-		}
-		one := &all[i]
-		one.Fence, one.Waiters = fence, int(waiters)
-		switch {
-		case isTTL:
-			one.Held, one.Value, one.TTL = true, string(value), ttl
-		case elements[fields*i+1] == int64(ttlTrouble):
-			one.Err = errors.New(printable(value))
-		case elements[fields*i+1] != int64(ttlFree):
-			return nil, unexpected(inspect, reply)
-		}
+	value, isText := elements[0].([]byte)
+	ttl, isTTL := parseTTL(elements[1])
+	fence, isFence := elements[2].(int64)
+	waiters, isCount := elements[3].(int64)
+	if !isText || !isFence || fence < 0 || fence >= maxFence || !isCount || waiters < 0 || waiters >= maxWaiters {
+		return Inspected{}, unexpected(inspect, reply)
 	}
-	return all, nil
+	key := Inspected{Fence: fence, Waiters: int(waiters)}
+	switch {
+	case isTTL:
+		key.Held, key.Value, key.TTL = true, string(value), ttl
+	case elements[1] == int64(ttlTrouble):
+		key.Err = errors.New(printable(value))
+	case elements[1] != int64(ttlFree):
+		return Inspected{}, unexpected(inspect, reply)
+	}
+	return key, nil
 }
 
 // printable returns a node's text as one short line.
@@ -79,34 +78,40 @@ const FirstPage = "0"
 
 // Scan reads one page of the keys that match a glob pattern. The node examines about count keys.
 func Scan(cursor, pattern string, count int) *Call {
-	return newCall(scan, nil, cursor, pattern, count)
+	return Command("SCAN", cursor, "MATCH", pattern, "COUNT", strconv.Itoa(count))
 }
 
+var errScan = errors.New("unexpected reply to SCAN")
+
 // ParseScan reads the reply to [Scan]. The cursor is that of the next page, or empty if there is none.
+// Keys that cannot be a lock's are left out.
 func ParseScan(reply any) (cursor string, keys []string, err error) {
 	elements, _ := reply.([]any)
-	if len(elements) == 0 {
-		return "", nil, unexpected(scan, reply)
+	if len(elements) != 2 {
+		return "", nil, errScan
 	}
-	texts := make([]string, len(elements))
-	for i, element := range elements {
-		text, ok := element.([]byte)
+	next, _ := elements[0].([]byte)
+	page, isPage := elements[1].([]any)
+	if _, err := strconv.ParseUint(string(next), 10, 64); err != nil || !isPage {
+		return "", nil, errScan
+	}
+	for _, element := range page {
+		key, ok := element.([]byte)
 		if !ok {
-			return "", nil, unexpected(scan, reply)
+			return "", nil, errScan
 		}
-		texts[i] = string(text)
+		if len(key) <= MaxKey && !strings.HasPrefix(string(key), Reserved) {
+			keys = append(keys, string(key))
+		}
 	}
-	if _, err := strconv.ParseUint(texts[0], 10, 64); err != nil {
-		return "", nil, unexpected(scan, reply)
+	if string(next) == FirstPage {
+		return "", keys, nil
 	}
-	if texts[0] == FirstPage {
-		texts[0] = ""
-	}
-	return texts[0], texts[1:], nil
+	return string(next), keys, nil
 }
 
 // NoticeChannel is where [Publish] publishes.
 const NoticeChannel = Reserved + "notices"
 
 // Publish sends a text to all who subscribe to [NoticeChannel] at the node.
-func Publish(text string) *Call { return newCall(publish, nil, NoticeChannel, text) }
+func Publish(text string) *Call { return Command("PUBLISH", NoticeChannel, text) }

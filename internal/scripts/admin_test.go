@@ -15,8 +15,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
-func inspect(names ...string) func(keys) *scripts.Call {
-	return func(k keys) *scripts.Call { return scripts.Inspect(k(names...)) }
+func inspect(name string) func(keys) *scripts.Call {
+	return func(k keys) *scripts.Call { return scripts.Inspect(k(name)[0]) }
 }
 
 func TestInspect(t *testing.T) {
@@ -29,37 +29,37 @@ func TestInspect(t *testing.T) {
 		{
 			name: "says that a key is free",
 			call: inspect("a"),
-			want: []scripts.Inspected{{}},
+			want: scripts.Inspected{},
 		},
 		{
 			name:  "says who holds a key, and for how long",
 			given: state{"a": mine + " for 1h0m0s"},
 			call:  inspect("a"),
-			want:  []scripts.Inspected{held(mine, hour)},
+			want:  held(mine, hour),
 		},
 		{
-			name:  "answers for several keys in their order",
-			given: state{"a": "other for ever", "c": mine + " for 10m0s"},
-			call:  inspect("c", "b", "a"),
-			want:  []scripts.Inspected{held(mine, 10*time.Minute), {}, held("other", scripts.Forever)},
+			name:  "says that a key never ends",
+			given: state{"a": "other for ever"},
+			call:  inspect("a"),
+			want:  held("other", scripts.Forever),
 		},
 		{
 			name:  "takes an empty value for a holder",
 			given: state{"a": " for 1h0m0s"},
 			call:  inspect("a"),
-			want:  []scripts.Inspected{held("", hour)},
+			want:  held("", hour),
 		},
 		{
-			name:  "does not let a key of the wrong type hide the others",
+			name:  "reports a key of the wrong type",
 			given: state{"a": alist, "b": mine + " for 1h0m0s"},
-			call:  inspect("a", "b"),
-			want:  []scripts.Inspected{{Err: errors.New(wrongType)}, held(mine, hour)},
+			call:  inspect("a"),
+			want:  scripts.Inspected{Err: errors.New(wrongType)},
 		},
 		{
 			name:  "does not send what is too long for a token",
 			given: state{"a": long + " for 1h0m0s"},
 			call:  inspect("a"),
-			want:  []scripts.Inspected{{Err: errors.New("ERR a value of more than 256 bytes is no token")}},
+			want:  scripts.Inspected{Err: errors.New("ERR a value of more than 256 bytes is no token")},
 		},
 	})
 }
@@ -80,12 +80,12 @@ func TestInspectReadsTheFencingCounter(t *testing.T) {
 			n := n.forTest(n.t)
 			key := n.keys("a")[0]
 			n.do("SET", "redlock:fence:"+key, counter)
-			reply, err := n.eval(n.conn, scripts.Inspect([]string{key}))
+			reply, err := n.eval(n.conn, scripts.Inspect(key))
 			n.do("DEL", "redlock:fence:"+key)
 			require.NoError(n.t, err)
-			got, err := scripts.ParseInspect(reply, 1)
+			got, err := scripts.ParseInspect(reply)
 			require.NoError(n.t, err)
-			assert.Equal(n.t, []scripts.Inspected{{Fence: want}}, got, "counter %q", counter)
+			assert.Equal(n.t, scripts.Inspected{Fence: want}, got, "counter %q", counter)
 		}
 	})
 }
@@ -126,78 +126,59 @@ func TestScanFindsEveryKeyThatCanBeALocks(t *testing.T) {
 	})
 }
 
-func TestAPageThatIsTooLargeFailsInsteadOfTheConnection(t *testing.T) {
-	onNodes(t, func(n *node) {
-		if n.embedded == nil {
-			n.t.Skip("a real node pays heed to the count")
-		}
-		n = n.forTest(n.t)
-		for i := range 600 {
-			n.do("SET", n.keys(fmt.Sprint(i) + strings.Repeat("x", 900))[0], mine)
-		}
-		_, err := n.eval(n.conn, scripts.Scan(scripts.FirstPage, n.prefix+"*", 10))
-		require.ErrorContains(n.t, err, "page of the listing is too large")
-	})
-}
-
 func FuzzParseInspect(f *testing.F) {
 	seed(f)
-	f.Add([]byte("\x06\x04\x03\x01a\x01\x05\x01\x00\x01\x02"), uint8(1))                                  // a legal one
-	f.Add([]byte("\x06\x08\x03\x01a\x01\xff\x01\x07\x01\x00\x03\x01b\x01\xfd\x01\x00\x01\x00"), uint8(2)) // for ever, and in trouble
-	f.Add([]byte("\x06\x04\x03\x01a\x01\xfe\x01\x07\x01\x00"), uint8(1))                                  // free
-	f.Fuzz(func(t *testing.T, data []byte, keys uint8) {
+	f.Add([]byte("\x06\x04\x03\x01a\x01\x05\x01\x00\x01\x02"), uint8(1)) // a legal one
+	f.Add([]byte("\x06\x04\x03\x01a\x01\xfe\x01\x07\x01\x00"), uint8(1)) // free
+	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
 		s := supply(data)
 		reply := s.reply(2)
-		all, err := scripts.ParseInspect(reply, int(keys))
+		one, err := scripts.ParseInspect(reply)
 		if err != nil {
-			require.Nil(t, all)
+			require.Zero(t, one)
 			requireRefused(t, err, "inspect")
 			return
 		}
-		require.Len(t, all, int(keys))
 		elements := reply.([]any)
-		for i, one := range all {
-			require.GreaterOrEqual(t, one.TTL, time.Duration(0))
-			require.True(t, one.Fence >= 0 && one.Fence < limit)
-			require.False(t, one.Held && one.Err != nil)
+		require.GreaterOrEqual(t, one.TTL, time.Duration(0))
+		require.True(t, one.Fence >= 0 && one.Fence < limit)
+		require.False(t, one.Held && one.Err != nil)
 
-			left := int64(one.TTL / time.Millisecond)
-			switch {
-			case one.Err != nil:
-				left = -3
-			case !one.Held:
-				left = -2
-			case one.TTL == scripts.Forever:
-				left = -1
-			}
-			elements[4*i+1] = asRead(elements[4*i+1])
-			require.Equal(t, []any{left, one.Fence, int64(one.Waiters)}, elements[4*i+1:4*i+4], "something got lost on the way")
-			if one.Held {
-				require.Equal(t, elements[4*i], []byte(one.Value))
-			} else {
-				require.Empty(t, one.Value)
-				require.Zero(t, one.TTL)
-			}
+		left := int64(one.TTL / time.Millisecond)
+		switch {
+		case one.Err != nil:
+			left = -3
+		case !one.Held:
+			left = -2
+		case one.TTL == scripts.Forever:
+			left = -1
+		}
+		elements[1] = asRead(elements[1])
+		require.Equal(t, []any{left, one.Fence, int64(one.Waiters)}, elements[1:4], "something got lost on the way")
+		if one.Held {
+			require.Equal(t, elements[0], []byte(one.Value))
+		} else {
+			require.Empty(t, one.Value)
+			require.Zero(t, one.TTL)
 		}
 	})
 }
 
 func FuzzParseScan(f *testing.F) {
 	seed(f)
-	f.Add([]byte("\x06\x02\x03\x010\x03\x01a"), uint8(0)) // a legal one
+	f.Add([]byte("\x06\x02\x03\x010\x06\x01\x03\x01a"), uint8(0)) // a legal one
 	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
 		s := supply(data)
 		reply := s.reply(2)
 		cursor, names, err := scripts.ParseScan(reply)
 		if err != nil {
 			require.Nil(t, names)
-			requireRefused(t, err, "scan")
 			return
 		}
-		again := []any{[]byte(cmp.Or(cursor, "0"))}
+		page := reply.([]any)
+		require.Equal(t, page[0], []byte(cmp.Or(cursor, "0")))
 		for _, name := range names {
-			again = append(again, []byte(name))
+			require.Contains(t, page[1], []byte(name))
 		}
-		require.Equal(t, again, reply, "something got lost on the way")
 	})
 }

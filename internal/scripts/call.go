@@ -18,7 +18,7 @@ type Call struct {
 	Size int
 	// Effect is what the call may do for its token.
 	Effect Effect
-	// Bare is the same call with its lock keys alone, or nil if it needs its side keys. A side key
+	// Bare is the same call with fewer side keys or none, or nil if it needs them all. A side key
 	// that is forbidden, or absent while its slot moves, makes a server refuse the whole script.
 	Bare *Call
 

@@ -193,6 +193,9 @@ func roundUp(d time.Duration) time.Duration {
 
 func (n *node) eval(conn redis.Conn, call *scripts.Call) (any, error) {
 	n.t.Helper()
+	if call.Script == nil {
+		return conn.Do(call.Command, call.Args...)
+	}
 	return conn.Do("EVALSHA", append([]any{n.hashes[call.Script.Index]}, call.Args...)...)
 }
 
@@ -218,14 +221,11 @@ func parse(call *scripts.Call, reply any) (any, error) {
 		released, err := scripts.ParseRelease(reply, locks)
 		return released.Deleted, err
 	case "inspect":
-		locks = len(call.Args) - 1
-		all, err := scripts.ParseInspect(reply, locks)
-		for i := range all {
-			if all[i].TTL != scripts.Forever {
-				all[i].TTL = roundUp(all[i].TTL)
-			}
+		key, err := scripts.ParseInspect(reply)
+		if key.TTL != scripts.Forever {
+			key.TTL = roundUp(key.TTL)
 		}
-		return all, err
+		return key, err
 	default:
 		return nil, fmt.Errorf("no script is called %s", name)
 	}

@@ -65,11 +65,11 @@ func (q *queue) release(conn redis.Conn, waited time.Duration) scripts.Released 
 
 func (q *queue) waiters() int {
 	q.t.Helper()
-	reply, err := q.eval(q.conn, scripts.Inspect([]string{q.key}))
+	reply, err := q.eval(q.conn, scripts.Inspect(q.key))
 	require.NoError(q.t, err)
-	all, err := scripts.ParseInspect(reply, 1)
+	key, err := scripts.ParseInspect(reply)
 	require.NoError(q.t, err)
-	return all[0].Waiters
+	return key.Waiters
 }
 
 // forget ends the time that the waiter who was called has to come.

@@ -21,20 +21,19 @@ type Script struct {
 var files embed.FS
 
 // Count is the number of scripts.
-const Count = 9
+const Count = 8
 
 var (
 	all []*Script
 
-	acquire = load("acquire")
-	renew   = load("renew")
-	release = load("call", "release")
-	queue   = load("call", "queue")
-	confirm = load("confirm")
-	inspect = load("inspect")
-	scan    = load("scan")
-	publish = load("publish")
-	guarded = load("guard", "acquire").named("guard")
+	acquire   = load("acquire")
+	renew     = load("renew")
+	release   = load("call", "release")
+	queue     = load("call", "queue")
+	confirm   = load("confirm")
+	inspect   = load("inspect")
+	guardable = load("guardable")
+	guarded   = load("guard", "acquire").named("guard")
 )
 
 // comments stay here: each connection loads the scripts.

@@ -82,47 +82,61 @@ func (a *Admin) ended(ctx context.Context, op string, names ...string) error {
 	return nil
 }
 
-// ask sends each node its call, waits for the replies, up to the node timeout, and has them
-// read. A node without a call is not asked. It returns why each node failed, and an error if too
-// few did what they were asked to. If ctx ended or the Admin was closed, it returns only an error.
-func (a *Admin) ask(
-	ctx context.Context, call func(node int) *scripts.Call, read func(node int, reply any) error, op string, names ...string,
-) (failed []error, err error) {
+// request is a call and where it goes.
+type request struct {
+	to   node.Route
+	call *scripts.Call
+}
+
+// send pipelines the requests, and waits for their results, up to the node timeout. It returns an
+// error only if ctx ended or the Admin was closed.
+func (a *Admin) send(ctx context.Context, requests []request, op string, names ...string) ([]pool.Result, error) {
 	ctx, end, err := a.begin(ctx, op, names...)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	type reply struct {
-		node int
-		pool.Result
+	results := make([]pool.Result, len(requests))
+	done := make(chan struct{}, len(requests)) // room for all, so late ones block nobody
+	deliver := pool.ReceiverFunc(func(i int, r pool.Result) {
+		results[i] = r
+		done <- struct{}{}
+	})
+	for i, r := range requests {
+		r.to.Start(pool.Call{Script: r.call, To: deliver, Node: i, Began: a.locker.Clock.Elapsed()})
 	}
-	replies := make(chan reply, len(a.locker.Nodes)) // room for all, so late ones block nobody
-	deliver := pool.ReceiverFunc(func(node int, r pool.Result) { replies <- reply{node, r} })
-	began, asked := a.locker.Clock.Elapsed(), 0
-	for node, p := range a.locker.Nodes {
-		if c := call(node); c != nil {
-			asked++
-			p.Route(c.Key).Start(pool.Call{Script: c, To: deliver, Node: node, Began: began})
-		}
-	}
-	failed = make([]error, len(a.locker.Nodes))
-	for range asked {
+	for range requests {
 		select {
-		case r := <-replies:
-			if failed[r.node] = r.Err; r.Err == nil {
-				failed[r.node] = read(r.node, r.Reply)
-			}
+		case <-done:
 		case <-ctx.Done():
 			return nil, a.ended(ctx, op, names...)
 		}
 	}
-	return failed, a.requireQuorum(failed, op, names...)
+	return results, nil
 }
 
-// all returns the same call for every node.
-func all(call *scripts.Call) func(node int) *scripts.Call {
-	return func(int) *scripts.Call { return call }
+// toAll returns a request for each node.
+func (a *Admin) toAll(call *scripts.Call) []request {
+	requests := make([]request, len(a.locker.Nodes))
+	for i, n := range a.locker.Nodes {
+		requests[i] = request{n.Route(call.Key), call}
+	}
+	return requests
+}
+
+// ask sends a call to all nodes, and returns an error unless read accepts the replies of a quorum.
+func (a *Admin) ask(ctx context.Context, call *scripts.Call, read func(reply any) error, op string, names ...string) error {
+	results, err := a.send(ctx, a.toAll(call), op, names...)
+	if err != nil {
+		return err
+	}
+	failed := make([]error, len(results))
+	for i, r := range results {
+		if failed[i] = r.Err; r.Err == nil {
+			failed[i] = read(r.Reply)
+		}
+	}
+	return a.requireQuorum(failed, op, names...)
 }
 
 // requireQuorum returns an error unless a quorum of nodes did what it was asked to.

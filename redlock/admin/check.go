@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"sync"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -12,7 +13,8 @@ import (
 const checkPrefix = "redlock-check-"
 
 // Check examines whether the nodes are fit to hold locks. On each node it opens a connection, reads the settings, and
-// acquires, renews and releases a lock with a random name ("redlock-check-…").
+// acquires, renews and releases a lock with a random name ("redlock-check-…"). In a Redis Cluster it does so on
+// each master that can get locks.
 //
 // The report has a finding for each node that fails one of these, and for "reach" also if
 // all is well: then it describes the node.
@@ -26,6 +28,7 @@ const checkPrefix = "redlock-check-"
 //	clock        its clock agrees with those of the other nodes, and runs at the rate of ours
 //	info         this user can read what the following need
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
+//	slots        a Redis Cluster shows its slot map
 //	duplicate    no other address leads to the same server
 //	eviction     it evicts no keys
 //	persistence  locks survive a restart, or a guard covers it
@@ -41,15 +44,17 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	defer end()
-	nodes := make([]*server, len(a.locker.Nodes))
-	for i, p := range a.locker.Nodes {
-		nodes[i] = &server{pool: p.Server(a.locker.KeyPrefix + name), locker: a.locker, failed: make(map[string]error)}
+	var wg sync.WaitGroup
+	byNode := make([][]*server, len(a.locker.Nodes))
+	for i, n := range a.locker.Nodes {
+		wg.Go(func() { byNode[i] = a.serversOf(ctx, n, name) })
 	}
+	wg.Wait()
+	nodes := slices.Concat(byNode...)
 	// First this: it makes the restart guard look at the nodes.
 	if err := a.try(ctx, nodes, name); err != nil {
 		return nil, err
 	}
-	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() { n.examine(ctx, scripts.CallPrefix+name) })
 	}
@@ -59,8 +64,8 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	}
 	compare(nodes)
 	r := &Report{}
-	for _, n := range nodes {
-		r.Findings = append(r.Findings, n.findings()...)
+	for _, servers := range byNode {
+		r.Findings = append(r.Findings, findingsOf(servers)...)
 	}
 	r.Verdict = judge(nodes, r.Findings)
 	return r, nil

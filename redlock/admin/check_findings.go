@@ -9,6 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -17,13 +18,14 @@ const (
 	endsAvailable    = "availability: the node grants no locks"
 	useFailoverGuard = "use WithFailoverGuard in every client"
 	operations       = "https://github.com/redquorum/go-redlock/blob/main/docs/operations.md"
+	unsupported      = "do without it, or use a server that supports it"
 	allow            = "see " + operations + "#setting-up-nodes for the rights that this user needs"
 )
 
 func (n *server) findings() (found []Finding) {
 	add := func(level Level, kind FindingKind, what, seen, endangers, fix string) {
 		found = append(found, Finding{
-			Level: level, Kind: kind, Node: n.pool.Name(), What: what,
+			Level: level, Kind: kind, Node: n.node.Name(), What: what,
 			Seen: strings.Join(strings.Fields(seen), " "), Endangers: endangers, Fix: fix,
 		})
 	}
@@ -52,21 +54,24 @@ func (n *server) findings() (found []Finding) {
 	}
 	if n.refusesGuard() {
 		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable,
-			"allow INFO, also in scripts, on a server that shows a replication id and is not in a Redis Cluster; or use three independent servers without WithFailoverGuard")
+			"allow INFO and TIME, also in scripts, on a server that shows a replication id and is not in a Redis Cluster; or use three independent servers without WithFailoverGuard")
 	} else if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout: connecting takes several round trips")
 	} else if err != nil && !n.quarantined() {
-		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "see "+operations+"#what-check-finds: a right, memory or replicas are missing")
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixFor(err, "see "+operations+"#what-check-finds: a right, memory or replicas are missing"))
 	} else { // otherwise these may be its consequences
 		if err := n.failed["fencing"]; err != nil && !n.quarantined() {
-			add(LevelWarning, FindingDegraded, "fencing", err.Error(), "locks with WithFencing: the node does not grant them", allow)
+			add(LevelWarning, FindingDegraded, "fencing", err.Error(), "locks with WithFencing: the node does not grant them", fixFor(err, unsupported))
 		}
 		if err := n.failed["channels"]; err != nil {
-			add(LevelWarning, FindingDegraded, "channels", err.Error(), "speed: waiters poll, because they are not notified of releases", allow)
+			add(LevelWarning, FindingDegraded, "channels", err.Error(), "speed: waiters poll, because they are not notified of releases", fixFor(err, unsupported))
 		}
 		if err := n.failed["listing"]; err != nil {
-			add(LevelInfo, FindingDegraded, "listing", err.Error(), "List and Watch: they cannot see the locks of this node", allow)
+			add(LevelInfo, FindingDegraded, "listing", err.Error(), "List and Watch: they cannot see the locks of this node", fixFor(err, unsupported))
 		}
+	}
+	if err := n.failed["slots"]; err != nil && n.clustered() {
+		add(LevelWarning, FindingDegraded, "slots", err.Error(), "List, Watch and Check: they cannot find all masters", "allow +cluster|slots +cluster|nodes +asking")
 	}
 	if off := n.clockOff; off > time.Second+n.roundTrip {
 		add(LevelWarning, FindingUnsafe, "clock", fmt.Sprintf("off by %v from most other nodes", off),
@@ -79,18 +84,24 @@ func (n *server) findings() (found []Finding) {
 			"limit how fast NTP slews clocks (maxslewrate of chronyd), on nodes and clients")
 	}
 	if err := n.failed["info"]; err != nil {
-		add(LevelInfo, FindingDegraded, "info", err.Error(), "nothing by itself, but Check cannot see role, eviction, persistence and more", allow)
+		add(LevelInfo, FindingDegraded, "info", err.Error(), "nothing by itself, but Check cannot see role, eviction, persistence and more", fixFor(err, unsupported))
 		return found // the rest depends on it
 	}
 
 	switch {
-	case n.info["role"] != "master":
+	case cmp.Or(n.info["role"], "master") != "master":
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
-	case n.info["cluster_enabled"] == "1":
-		add(LevelError, FindingNoGrants, "role", "a node of a Redis Cluster", endsAvailable, "use independent servers, with cluster-enabled no")
+	case n.clustered() && n.replicated():
+		add(LevelWarning, FindingUnsafe, "role", "in a Redis Cluster, with replicas",
+			endsExclusion+" after a failover, which can forget the latest locks of a shard. WithRestartGuard covers the restart of a master, not the promotion of a replica",
+			"use independent servers without replicas, or a service whose failovers lose no writes")
+	case n.clustered():
+		add(LevelInfo, FindingDegraded, "role", "in a Redis Cluster, without replicas",
+			"availability: a cluster has one vote, and each lock is on one master. WithRestartGuard covers the restart of a master, not the promotion of a replica",
+			"use three independent nodes, if locks must outlast a master")
 	case n.replicated() && !n.guarded():
 		add(LevelWarning, FindingUnsafe, "role", "a master with replicas", endsExclusion+" if a replica that lags behind becomes the master",
-			useFailoverGuard+"; or remove the replicas, or make sure that nothing can promote them")
+			offer(n.guardable(), useFailoverGuard+"; or ")+"remove the replicas, or make sure that nothing can promote them")
 	}
 	if len(n.duplicates) > 0 {
 		kind := FindingUnsafe
@@ -101,8 +112,10 @@ func (n *server) findings() (found []Finding) {
 			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
 	}
 	if n.evicts() {
-		add(LevelError, FindingUnsafe, "eviction", n.info["maxmemory_policy"]+" with maxmemory "+n.info["maxmemory"], endsExclusion+" when a key is evicted",
+		add(LevelError, FindingUnsafe, "eviction", n.info["maxmemory_policy"]+" with maxmemory "+cmp.Or(n.info["maxmemory"], "not shown"), endsExclusion+" when a key is evicted",
 			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
+	} else if n.hidesEviction() {
+		add(LevelInfo, FindingDegraded, "eviction", "INFO shows no eviction policy", "nothing by itself, but Check cannot see whether locks are evicted", "make sure that eviction is off in the settings of the service")
 	}
 	if paused := (*pool.PausedError)(nil); errors.As(n.failed["scripts"], &paused) {
 		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", paused.Left),
@@ -120,11 +133,11 @@ func (n *server) findings() (found []Finding) {
 	}
 	if uptime < max(n.locker.Lock.TTL, time.Minute) {
 		add(LevelWarning, FindingUnsafe, "uptime", fmt.Sprintf("restarted %v ago", uptime), endsExclusion+" if the node has forgotten one",
-			"use WithRestartGuard in every client, and restart nodes one at a time")
+			offer(n.showsRestarts(), "use WithRestartGuard in every client, and ")+"restart nodes one at a time")
 	}
 	if seen := n.forgets(); seen != "" {
 		add(LevelWarning, FindingUnsafe, "persistence", seen, endsExclusion+" after a restart of this node",
-			"use WithRestartGuard in every client; or CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
+			offer(n.showsRestarts(), "use WithRestartGuard in every client; or ")+"CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
 				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data")
 	}
 	return found
@@ -146,7 +159,43 @@ func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.r
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 
 func (n *server) evicts() bool {
-	return n.info["maxmemory_policy"] != "noeviction" && n.number("maxmemory") > 0
+	// A service that does not show its limit still has one.
+	return n.info["maxmemory_policy"] != "noeviction" && n.info["maxmemory"] != "0" && !n.hidesEviction()
+}
+
+func (n *server) hidesEviction() bool {
+	return n.info["maxmemory_policy"] == "" && n.info["maxmemory"] != "0"
+}
+
+// guardable reports whether the server would grant locks with the failover guard.
+func (n *server) guardable() bool { return !n.clustered() && n.failed["guardable"] == nil }
+
+// showsRestarts reports whether the server would grant locks with the restart guard.
+func (n *server) showsRestarts() bool {
+	return n.info["run_id"] != "" && n.info["uptime_in_seconds"] != ""
+}
+
+// offer returns advice only if it works.
+func offer(works bool, advice string) string {
+	if works {
+		return advice
+	}
+	return ""
+}
+
+// fixFor returns the advice for a refusal whose cause is known, or else the fallback.
+func fixFor(err error, fallback string) string {
+	switch text := err.Error(); {
+	case errors.Is(err, slots.ErrSameCluster):
+		return "list each cluster once"
+	case errors.As(err, new(*slots.RetryError)):
+		return "wait until the cluster has finished its failover or moved its slots; see CLUSTER INFO"
+	case strings.Contains(text, "CROSSSLOT"):
+		return "put a hash tag into the key prefix of every client, such as {lock}:"
+	case strings.Contains(text, "NOPERM"), strings.Contains(text, "ACL"), strings.Contains(text, "The user executing"):
+		return allow
+	}
+	return fallback
 }
 
 func (n *server) number(field string) int64 {

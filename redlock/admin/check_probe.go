@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -21,7 +22,9 @@ import (
 
 // server is what Check knows of a server.
 type server struct {
+	node   node.Node
 	pool   *pool.Pool
+	key    string // of a lock that belongs to this server
 	locker *node.Set
 
 	failed     map[string]error // why it does not do something, by the word of the finding
@@ -35,15 +38,17 @@ type server struct {
 	outage     bool             // so many nodes are in quarantine that nobody can acquire a lock
 }
 
-// try uses the scripts on every node, by itself.
-func (a *Admin) try(ctx context.Context, nodes []*server, name string) error {
+// trial is a call, and the word under which its failure is noted.
+type trial struct {
+	what string
+	call *scripts.Call
+}
+
+func (n *server) trials(name string) []trial {
 	const ttl = 2 * time.Second
-	keys, value := []string{a.locker.KeyPrefix + name}, token.New(a.locker.Lock.Owner)
+	keys, value := []string{n.key}, token.New(n.locker.Lock.Owner)
 	fencing := scripts.Fencing{Least: 1, TTL: ttl}
-	for _, step := range []struct {
-		what string
-		call *scripts.Call
-	}{
+	return []trial{
 		{"scripts", scripts.Acquire(keys, value, ttl, scripts.Fencing{})},
 		{"scripts", scripts.Renew(keys, value, 2*ttl, scripts.Fencing{})}, // or there may be nothing to do
 		{"channels", scripts.Join(keys[0], name, 0, ttl, false)},
@@ -51,13 +56,27 @@ func (a *Admin) try(ctx context.Context, nodes []*server, name string) error {
 		{"fencing", scripts.Acquire(keys, value, ttl, fencing)},
 		{"scripts", scripts.Release(keys, value, 0)},
 		{"listing", scripts.Scan(scripts.FirstPage, name, 1)},
-	} {
-		failed, err := a.ask(ctx, all(step.call), func(int, any) error { return nil }, "check", name)
-		if failed == nil {
+		{"guardable", scripts.Guardable(n.key)},
+	}
+}
+
+// try uses the scripts on every server, by itself.
+func (a *Admin) try(ctx context.Context, servers []*server, name string) error {
+	trials := make([][]trial, len(servers))
+	for i, n := range servers {
+		trials[i] = n.trials(name)
+	}
+	for step, t := range trials[0] {
+		requests := make([]request, len(servers))
+		for i, n := range servers {
+			requests[i] = request{n.node.Route(n.key), trials[i][step].call}
+		}
+		results, err := a.send(ctx, requests, "check", name)
+		if err != nil {
 			return err
 		}
-		for i, err := range failed {
-			nodes[i].failed[step.what] = cmp.Or(nodes[i].failed[step.what], err)
+		for i, n := range servers {
+			n.failed[t.what] = cmp.Or(n.failed[t.what], results[i].Err)
 		}
 	}
 	return nil
@@ -70,6 +89,12 @@ func (n *server) examine(ctx context.Context, channel string) {
 		"PUBLISH "+channel+" check", "PUBSUB NUMSUB "+channel, "SUBSCRIBE "+channel)
 	if err == nil && replies[0].Err != nil && strings.HasPrefix(replies[0].Err.Error(), "NOAUTH") {
 		err = replies[0].Err
+	}
+	if errors.Is(err, io.EOF) { // Some proxies hang up at a command that they do not know.
+		if pong, failed := n.pool.Ask(ctx, "PING"); failed == nil && pong[0].Err == nil {
+			n.roundTrip, n.failed["info"] = pong[0].Received-pong[0].Sent, errors.New("the server hangs up when asked about itself, as some proxies do")
+			return
+		}
 	}
 	if err != nil {
 		n.failed["reach"] = err
@@ -119,17 +144,14 @@ func (n *server) compareRate(ctx context.Context, first pool.Reply) {
 // compare finds clocks that differ, servers with several addresses, and outages after restarts.
 func compare(nodes []*server) {
 	var clocks []time.Duration
-	restarted := 0
+	restarted, votes := countNodes(nodes, (*server).quarantined), len(nodes[0].locker.Nodes)
 	for i, n := range nodes {
 		if n.clock != 0 {
 			clocks = append(clocks, n.clock)
 		}
-		if n.quarantined() {
-			restarted++
-		}
 		for j, other := range nodes {
-			if id := n.info["run_id"]; n != other && strings.Trim(id, "0") != "" && id == other.info["run_id"] {
-				n.duplicates = append(n.duplicates, other.pool.Name())
+			if id := n.info["run_id"]; n.node != other.node && strings.Trim(id, "0") != "" && id == other.info["run_id"] {
+				n.duplicates = append(n.duplicates, other.node.Name())
 				n.repeated = n.repeated || j < i
 			}
 		}
@@ -139,7 +161,7 @@ func compare(nodes []*server) {
 		if n.clock != 0 { // of two clocks, either may be wrong
 			n.clockOff = max((n.clock - clocks[len(clocks)/2]).Abs(), (n.clock - clocks[(len(clocks)-1)/2]).Abs())
 		}
-		n.outage = restarted > len(nodes)-lease.Quorum(len(nodes))
+		n.outage = restarted > votes-lease.Quorum(votes)
 	}
 }
 

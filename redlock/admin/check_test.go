@@ -123,7 +123,7 @@ func TestCheckFinds(t *testing.T) {
 	}{
 		"a replica":                {"role:master", "role:slave", admin.LevelError, "role"},
 		"a master with replicas":   {"connected_slaves:0", "connected_slaves:2", admin.LevelWarning, "role"},
-		"a cluster node":           {"cluster_enabled:0", "cluster_enabled:1", admin.LevelError, "role"},
+		"a hidden limit":           {"maxmemory:0\r\nmaxmemory_policy:noeviction", "maxmemorx:0\r\nmaxmemory_policy:volatile-lru", admin.LevelError, "eviction"},
 		"a policy with a limit":    {"maxmemory:0\r\nmaxmemory_policy:noeviction", "maxmemory:9\r\nmaxmemory_policy:volatile-ttl", admin.LevelError, "eviction"},
 		"a log that is not synced": {"aof_enabled:0", "aof_enabled:1", admin.LevelWarning, "persistence"},
 		"a restart":                {"uptime_in_seconds:43200", "uptime_in_seconds:5\r\nx:", admin.LevelWarning, "uptime"},

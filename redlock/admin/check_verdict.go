@@ -39,6 +39,9 @@ func judge(nodes []*server, findings []Finding) Verdict {
 	if guards.FailoverGuard > 0 {
 		v.Failover = onEvery(nodes, (*server).guarded)
 	}
+	if v.FullMemory == SurvivalYes && slices.ContainsFunc(nodes, (*server).hidesEviction) {
+		v.FullMemory = SurvivalUnknown
+	}
 	v.Flush = v.Failover
 	v.Advice = advise(&v, nodes, findings)
 	return v
@@ -59,14 +62,13 @@ func onEvery(nodes []*server, safe func(*server) bool) Survival {
 
 // survivesNodeLoss counts the nodes that a guard holds back, since they return by themselves.
 func survivesNodeLoss(nodes []*server) Survival {
-	voters, replaceable := 0, true
-	for _, n := range nodes {
-		if n.failed["reach"] == nil && !n.repeated && (n.failed["scripts"] == nil || n.quarantined()) {
-			voters++
-			replaceable = replaceable && (n.replicated() || n.failed["info"] != nil)
-		}
+	fails := func(n *server) bool {
+		return n.failed["reach"] != nil || n.repeated || n.failed["scripts"] != nil && !n.quarantined()
 	}
-	switch quorum := lease.Quorum(len(nodes)); {
+	votes := len(nodes[0].locker.Nodes)
+	voters := votes - countNodes(nodes, fails)
+	replaceable := !slices.ContainsFunc(nodes, func(n *server) bool { return !fails(n) && !n.replicated() && n.failed["info"] == nil })
+	switch quorum := lease.Quorum(votes); {
 	case voters > quorum:
 		return SurvivalYes
 	case voters == quorum && replaceable:
@@ -79,18 +81,21 @@ func survivesNodeLoss(nodes []*server) Survival {
 func advise(v *Verdict, nodes []*server, findings []Finding) string {
 	broken := slices.IndexFunc(findings, func(f Finding) bool { return f.Level == LevelError })
 	unsafe := slices.IndexFunc(findings, func(f Finding) bool { return f.Kind == FindingUnsafe })
+	guardable := !slices.ContainsFunc(nodes, func(n *server) bool { return !n.guardable() })
 	switch {
 	case broken >= 0:
 		return findings[broken].Node + ": " + findings[broken].Fix
 	case slices.ContainsFunc(nodes, func(n *server) bool { return n.failed["info"] != nil }):
 		return "allow INFO, which Check and the guards need"
-	case v.Restart == SurvivalNo, v.Failover == SurvivalNo && slices.ContainsFunc(nodes, (*server).replicated):
+	case guardable && v.Restart == SurvivalNo, guardable && v.Failover == SurvivalNo && slices.ContainsFunc(nodes, (*server).replicated):
 		return useFailoverGuard
 	case unsafe >= 0:
 		return findings[unsafe].Node + ": " + findings[unsafe].Fix
+	case v.NodeLoss == SurvivalNo && !guardable:
+		return "use three independent servers"
 	case v.NodeLoss == SurvivalNo:
 		return "use three independent servers, or a replica with automatic failover and WithFailoverGuard"
-	case v.Flush == SurvivalNo:
+	case guardable && v.Flush == SurvivalNo:
 		return useFailoverGuard
 	}
 	return ""

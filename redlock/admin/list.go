@@ -7,8 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
-
-	"github.com/redquorum/go-redlock/internal/scripts"
+	"sync"
 )
 
 const (
@@ -34,6 +33,10 @@ var maxListed = 1 << 20
 // Other data may share the nodes. A key without a token of this library counts as a lock if a
 // quorum of nodes has the same string there, of 12 to 256 bytes, with a TTL. So on a single node,
 // a cached string looks like a lock of another library. Use a key prefix to keep locks apart.
+//
+// The masters of a Redis Cluster are read twice, which finds a lock that moves once meanwhile. The
+// cluster counts as failed if one of them cannot be read. A proxy must pass SCAN to all its shards.
+// A node also fails, and is connected again, if the matching key names of one page exceed 1 MiB.
 //
 // The list is complete as long as a quorum of nodes replies. Otherwise it ends with
 // [redlock.ErrNoQuorum]. It ends with [redlock.ErrClosed] after Close, with the context's
@@ -62,38 +65,34 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 	}
 	literal := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
 	glob := literal.Replace(a.locker.KeyPrefix) + pattern
-	// Each node is read at its own pace. The cursor is empty after the last page.
-	cursors := slices.Repeat([]string{scripts.FirstPage}, len(a.locker.Nodes))
-	failed := make([]error, len(cursors))
+	scans := make([]*scan, len(a.locker.Nodes))
+	for i, n := range a.locker.Nodes {
+		scans[i] = &scan{admin: a, node: n, glob: glob}
+	}
+	failed := make([]error, len(scans))
 	seen := make(map[string]bool)
-	for slices.ContainsFunc(cursors, func(cursor string) bool { return cursor != "" }) {
-		var names []string
-		now, err := a.ask(ctx, func(node int) *scripts.Call {
-			if cursors[node] == "" {
-				return nil
+	for slices.ContainsFunc(scans, func(s *scan) bool { return !s.done }) {
+		pages := make([][]string, len(scans))
+		var wg sync.WaitGroup
+		for i, s := range scans {
+			switch {
+			case s.done:
+			case len(seen) >= maxListed:
+				s.done, failed[i] = true, fmt.Errorf("more than %d locks", maxListed)
+			default:
+				wg.Go(func() { pages[i], failed[i] = s.next(ctx) })
 			}
-			return scripts.Scan(cursors[node], glob, pageSize)
-		}, func(node int, reply any) error {
-			cursor, keys, err := scripts.ParseScan(reply)
-			if len(seen) >= maxListed {
-				return fmt.Errorf("more than %d locks", maxListed)
-			}
-			cursors[node] = cursor
-			for _, key := range keys {
-				name, ours := strings.CutPrefix(key, a.locker.KeyPrefix)
-				if _, invalid := a.locker.Key(name); ours && invalid == nil && !seen[name] && !strings.HasPrefix(name, checkPrefix) {
-					seen[name] = true
-					names = append(names, name)
-				}
-			}
-			return err
-		}, "list", pattern)
-		if now == nil {
+		}
+		wg.Wait()
+		if err := a.ended(ctx, "list", pattern); err != nil {
 			return err
 		}
-		for node, err := range now {
-			if err != nil {
-				cursors[node], failed[node] = "", err
+		var names []string
+		for _, key := range slices.Concat(pages...) {
+			name, ours := strings.CutPrefix(key, a.locker.KeyPrefix)
+			if _, invalid := a.locker.Key(name); ours && invalid == nil && !seen[name] && !strings.HasPrefix(name, checkPrefix) {
+				seen[name] = true
+				names = append(names, name)
 			}
 		}
 		if err := a.requireQuorum(failed, "list", pattern); err != nil {

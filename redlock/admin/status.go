@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -118,40 +119,46 @@ func (a *Admin) Inspect(ctx context.Context, name string) (*Status, error) {
 // inspect reads some locks on all nodes. With [redlock.ErrNoQuorum], it also returns what the other nodes reported.
 func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Status, error) {
 	asked := a.locker.Clock.Elapsed()
-	locks, keys := make([]*Status, len(names)), make([]string, len(names))
+	locks := make([]*Status, len(names))
+	var requests []request
 	for i, name := range names {
 		key, err := a.locker.Key(name)
 		if err != nil {
 			return nil, err
 		}
 		locks[i] = &Status{Name: name, Quorum: lease.Quorum(len(a.locker.Nodes)), Nodes: make([]NodeStatus, len(a.locker.Nodes)), asked: asked}
-		keys[i] = key
+		requests = append(requests, a.toAll(scripts.Inspect(key))...)
 	}
-	failed, err := a.ask(ctx, all(scripts.Inspect(keys)), func(node int, reply any) error {
-		found, err := scripts.ParseInspect(reply, len(keys))
-		for i, key := range found {
-			// All queue at one node, unless the list of nodes is being changed.
-			locks[i].Waiters = max(locks[i].Waiters, key.Waiters)
-			locks[i].Nodes[node] = NodeStatus{
-				Held: key.Held, Owner: token.Owner(key.Value), TTL: key.TTL,
-				FencingToken: uint64(key.Fence), Err: key.Err, token: secret.New(key.Value),
-			}
-		}
-		return err
-	}, op, names...)
-	if failed == nil {
+	results, err := a.send(ctx, requests, op, names...)
+	if err != nil {
 		return nil, err
 	}
-	for _, s := range locks {
-		for node, err := range failed {
-			n := &s.Nodes[node]
-			n.Addr, n.Err = a.locker.Nodes[node].Name(), cmp.Or(err, n.Err)
+	failed := make([]error, len(a.locker.Nodes))
+	for i, s := range locks {
+		for node, r := range results[i*len(failed):][:len(failed)] {
+			var key scripts.Inspected
+			if r.Err == nil {
+				key, r.Err = scripts.ParseInspect(r.Reply)
+			}
+			if r.Err != nil && !forbiddenKey.MatchString(r.Err.Error()) {
+				failed[node] = r.Err
+			}
+			// All queue at one node, unless the list of nodes is being changed.
+			s.Waiters = max(s.Waiters, key.Waiters)
+			s.Nodes[node] = NodeStatus{
+				Addr: a.locker.Nodes[node].Name(), Held: key.Held, Owner: token.Owner(key.Value), TTL: key.TTL,
+				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, key.Err), token: secret.New(key.Value),
+			}
 		}
 		s.answered = a.locker.Clock.Elapsed()
 		s.conclude()
 	}
-	return locks, err
+	return locks, a.requireQuorum(failed, op, names...)
 }
+
+// forbiddenKey matches the refusal of one key, which is no failure of the node: SCAN also finds the
+// keys of other users.
+var forbiddenKey = regexp.MustCompile(`^NOPERM .* to access .*key`)
 
 // conclude sets what follows from the reports of all nodes.
 func (s *Status) conclude() {
@@ -241,7 +248,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 	var failed error
 	for value := range holders {
 		release := scripts.Release([]string{key}, value, 0).CallingNext(0, time.Millisecond)
-		_, err := a.ask(ctx, all(release), func(_ int, reply any) error {
+		err := a.ask(ctx, release, func(reply any) error {
 			_, err := scripts.ParseRelease(reply, 1)
 			return err
 		}, "break", s.Name)

@@ -126,8 +126,7 @@ func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) 
 // language. It is for notices and alerts: redlock watch --publish sends those of [Admin.Watch]. It returns
 // [redlock.ErrNoQuorum] if too few nodes sent it on.
 func (a *Admin) Publish(ctx context.Context, text string) error {
-	_, err := a.ask(ctx, all(scripts.Publish(text)), func(int, any) error { return nil }, "publish")
-	return err
+	return a.ask(ctx, scripts.Publish(text), func(any) error { return nil }, "publish")
 }
 
 // watcher is one Watch. All of it belongs to one goroutine.

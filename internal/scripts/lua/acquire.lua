@@ -57,7 +57,9 @@ end
 -- is smaller than none and would be overwritten.
 local fence = least
 if least > 0 then
-  fence = math.max(least, math.min(tonumber(redis.call('TIME')[1]) * 1000000, 4503599627370496))
+  local now = redis.pcall('TIME')
+  if now.err then return {err = now.err .. ' (fencing needs TIME in scripts)'} end
+  fence = math.max(least, math.min(tonumber(now[1]) * 1000000, 4503599627370496))
   for i = n + 1, 2 * n do
     local last = redis.call('GET', KEYS[i])
     if last then
@@ -69,8 +71,16 @@ if least > 0 then
   if fence >= 9007199254740992 then return redis.error_reply('ERR fencing counter is exhausted') end
 end
 
+-- A free key is taken with NX, because some servers run other commands between those of a script.
 for i = 1, n do
-  if not kept[i] then redis.call('SET', KEYS[i], token, 'PX', ARGV[2]) end
+  if kept[i] == false then
+    redis.call('SET', KEYS[i], token, 'PX', ARGV[2])
+  elseif kept[i] == nil and not redis.call('SET', KEYS[i], token, 'NX', 'PX', ARGV[2]) then
+    for j = 1, i - 1 do
+      if kept[j] == nil and redis.call('GET', KEYS[j]) == token then redis.call('DEL', KEYS[j]) end
+    end
+    return {0, '', i}
+  end
 end
 if least > 0 then
   local counter = string.format('%.0f', fence)

@@ -20,8 +20,8 @@ local function call_next(queue, called, age, timeout)
     local early, receivers = false, 0
     local time = math.max(tonumber(timeout), tonumber(needs) or 0)
     if age > 0 then
-      local now = redis.call('TIME')
-      early = now[1] * 1000000 + now[2] - since < age
+      local now = redis.pcall('TIME')
+      early = not now.err and now[1] * 1000000 + now[2] - since < age
     end
     if not early and not mute then
       receivers = redis.pcall('PUBLISH', 'redlock:call:' .. (process or ''), number or '')

@@ -24,7 +24,10 @@ do
     return redis.error_reply('NOGUARD the failover guard cannot work: INFO shows no replication id')
   end
 
-  local time = redis.call('TIME')
+  local time = redis.pcall('TIME')
+  if time.err then
+    return redis.error_reply('NOGUARD the failover guard cannot work: scripts may not call TIME')
+  end
   local now = time[1] * 1000 + math.floor(time[2] / 1000)
   local seen, since = string.match(redis.call('GET', marker) or '', '^(%w+) (%d+)$')
   -- A marker from the future, after the clock was set back, must not pause for longer than usual.

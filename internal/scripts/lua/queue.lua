@@ -18,7 +18,8 @@ local before, coming = 0, 0
 if waited < 0 then
   redis.call('ZREM', queue, waiter)
 elseif waiter ~= '' then
-  local now = redis.call('TIME')
+  local now = redis.pcall('TIME')
+  if now.err then return {err = now.err .. ' (queues need TIME in scripts)'} end
   redis.call('ZADD', queue, now[1] * 1000000 + now[2] - waited, waiter)
   redis.call('PEXPIRE', queue, 300000)
   for _ = 1, 1000 do -- those who have died in the queue must not keep others waiting

@@ -40,8 +40,12 @@ func (b *Board) Metrics() string {
 		add("redlock_node_up", oneIf(n.state != stateDown), "{node=%q}", n.addr)
 		add("redlock_node_quarantined", oneIf(n.state == statePaused), "{node=%q}", n.addr)
 	}
-	for _, f := range b.findings {
-		add("redlock_findings", 1, "{node=%q,level=%q,what=%q}", f.Node, f.Level, f.What)
+	for i, f := range b.findings {
+		// There can be several findings about one clock, or about the masters of one cluster.
+		same := func(g admin.Finding) bool { return g.Node == f.Node && g.Level == f.Level && g.What == f.What }
+		if !slices.ContainsFunc(b.findings[:i], same) {
+			add("redlock_findings", 1, "{node=%q,level=%q,what=%q}", f.Node, f.Level, f.What)
+		}
 	}
 
 	held, waiters, oldest := make(map[string]int), make(map[string]int), make(map[string]float64)
@@ -65,7 +69,7 @@ func (b *Board) Metrics() string {
 	var text strings.Builder
 	for _, f := range families {
 		fmt.Fprintf(&text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.name, f.help, f.kind)
-		text.WriteString(strings.Join(slices.Compact(samples[f.name]), "")) // there can be two findings about one clock
+		text.WriteString(strings.Join(samples[f.name], ""))
 	}
 	return text.String()
 }
