@@ -36,7 +36,7 @@ var maxListed = 1 << 20
 //
 // The masters of a Redis Cluster are read twice, which finds a lock that moves once meanwhile. The
 // cluster counts as failed if one of them cannot be read. A proxy must pass SCAN to all its shards.
-// A node also fails, and is connected again, if the matching key names of one page exceed 1 MiB.
+// Each server is read on a new connection, and fails if the key names of one page exceed 1 MiB.
 //
 // The list is complete as long as a quorum of nodes replies. Otherwise it ends with
 // [redlock.ErrNoQuorum]. It ends with [redlock.ErrClosed] after Close, with the context's
@@ -68,6 +68,7 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 	scans := make([]*scan, len(a.locker.Nodes))
 	for i, n := range a.locker.Nodes {
 		scans[i] = &scan{admin: a, node: n, glob: glob}
+		defer scans[i].disconnect()
 	}
 	failed := make([]error, len(scans))
 	seen := make(map[string]bool)

@@ -2,8 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
+
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -21,8 +25,10 @@ type scan struct {
 	node  node.Node
 	glob  string
 
-	servers  []*pool.Pool // of this pass
-	at       int          // the server that is being read
+	servers  []*pool.Pool       // of this pass
+	at       int                // the server that is being read
+	conn     redis.Conn         // to that server
+	hangUp   context.CancelFunc // closes conn
 	cursor   string
 	passes   int
 	complete int // how many of the passes have left out no master
@@ -43,17 +49,50 @@ func (s *scan) next(ctx context.Context) (keys []string, err error) {
 		}
 		s.servers, s.at, s.cursor = s.node.Servers(), 0, scripts.FirstPage
 	}
-	r := s.ask(ctx, s.servers[s.at], scripts.Scan(s.cursor, s.glob, pageSize))
-	if r.Err != nil {
-		return nil, r.Err
+	reply, err := s.page(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if s.cursor, keys, err = scripts.ParseScan(r.Reply); err != nil || s.cursor != "" {
+	if s.cursor, keys, err = scripts.ParseScan(reply); err != nil || s.cursor != "" {
 		return keys, err
 	}
+	s.disconnect()
 	if s.at, s.cursor = s.at+1, scripts.FirstPage; s.at < len(s.servers) {
 		return keys, nil
 	}
 	return keys, s.endPass(ctx)
+}
+
+// page uses a connection of its own. A reply that is too large then ends no connection that locks
+// need, and a cursor never reaches a server that has restarted or replaced its own.
+func (s *scan) page(ctx context.Context) (_ any, err error) {
+	server, call := s.servers[s.at], scripts.Scan(s.cursor, s.glob, pageSize)
+	life := context.WithoutCancel(ctx) // of the connection, which outlasts this call
+	if s.conn == nil {
+		// The pool knows sooner than a dial that the server is down.
+		if r := s.ask(ctx, server, scripts.Command("PING")); r.Sent != pool.Answered {
+			return nil, r.Err
+		}
+		life, s.hangUp = context.WithCancel(life)
+	}
+	defer context.AfterFunc(ctx, s.hangUp)()
+	if s.conn == nil {
+		if s.conn, err = server.Connect(life); err != nil {
+			return nil, err
+		}
+	}
+	reply, err := redis.DoWithTimeout(s.conn, s.admin.locker.Node.Timeout, call.Command, call.Args...)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil, pool.ErrTimeout
+	}
+	return reply, err
+}
+
+func (s *scan) disconnect() {
+	if s.hangUp != nil {
+		s.hangUp()
+	}
+	s.conn, s.hangUp = nil, nil
 }
 
 func (s *scan) ask(ctx context.Context, server *pool.Pool, call *scripts.Call) pool.Result {
