@@ -29,6 +29,9 @@ type Address struct {
 	password  secret.Text // empty: no AUTH
 	plaintext bool        // the scheme is redis://, which excludes TLS
 	sentinel  sentinelAccess
+
+	spares      string // further servers of a cluster, separated by spaces
+	clusterOnly bool   // the server must belong to a cluster
 }
 
 // Password returns the password. Printing an Address never shows it.
@@ -50,8 +53,12 @@ func (a Address) String() string {
 		}
 	case a.TLS:
 		u.Scheme = "rediss"
-	case a.User == "" && a.Password() == "" && a.Database == 0:
+	case a.User == "" && a.Password() == "" && a.Database == 0 && a.spares == "":
 		return a.Endpoint
+	}
+	if a.spares != "" {
+		u.Scheme += "+cluster"
+		u.Host += "," + strings.ReplaceAll(a.spares, " ", ",")
 	}
 	if a.User != "" {
 		u.User = url.User(a.User)
@@ -68,6 +75,9 @@ func (a Address) String() string {
 // or rediss+sentinel:// for TLS. The port defaults to 26379. The user and password are the master's;
 // the parameters sentinel_username, sentinel_password and sentinel_tls apply to the Sentinels.
 //
+// Several servers of one Redis Cluster are "redis+cluster://[[user]:password@]host[:port],...", or
+// rediss+cluster:// for TLS. A URL may also add them as go-redis does: ?addr=host:port&addr=....
+//
 // In redis://secret@host, without a colon, secret is the password, as for redis-cli.
 // Errors repeat nothing of s but a host and port. For lists, see [SplitAddresses].
 func ParseAddress(s string) (Address, error) {
@@ -82,6 +92,9 @@ func ParseAddress(s string) (Address, error) {
 func parseAddress(s string) (Address, error) {
 	if m := sentinelURL.FindStringSubmatch(s); m != nil {
 		return parseSentinelURL(m[1], m[2], m[3], m[4])
+	}
+	if m := clusterURL.FindStringSubmatch(s); m != nil {
+		return parseClusterURL(m[1], m[2], m[3], m[4])
 	}
 	if strings.Contains(s, "://") {
 		return parseURL(s)
@@ -126,6 +139,9 @@ func parseURL(s string) (Address, error) {
 		u.Host += ":" + defaultPort
 	}
 	if a.Endpoint, err = endpoint(u.Host); err != nil {
+		return Address{}, err
+	}
+	if a, err = a.takeSeeds(u); err != nil {
 		return Address{}, err
 	}
 	a.Database, err = database(strings.TrimPrefix(u.Path, "/"), u.RawQuery)

@@ -33,6 +33,7 @@ func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
 		return nil, fmt.Errorf("address of a cluster member: %w", err)
 	}
 	a.Network, c.Monitor, c.Moved = "tcp", monitor, nil // the cluster itself says where its slots are
+	a.spares = ""
 	seed, _, _ := net.SplitHostPort(p.address.Endpoint)
 	host, _, _ := net.SplitHostPort(a.Endpoint)
 	// A service that announces IP addresses has a certificate for the name that its users are given.
@@ -49,7 +50,8 @@ func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
 func (p *Pool) greetCluster(l *link) error {
 	before, _ := p.Cluster()
 	var now membership
-	if l.cluster || before != nil || hasCode(l.identity.Err, "NOPERM") {
+	if l.cluster || before != nil || hasCode(l.identity.Err, "NOPERM") || p.address.clusterOnly {
+		l.wire.admitSlotMaps(true)
 		reply, err := l.do("CLUSTER", "SLOTS")
 		if err != nil && !isReply(err) {
 			return err
@@ -57,6 +59,10 @@ func (p *Pool) greetCluster(l *link) error {
 		if m, err := slots.ParseMap(reply, p.address.Endpoint); err == nil || l.cluster {
 			now.slots, l.cluster = &m, true
 		}
+	}
+	l.wire.admitSlotMaps(l.cluster)
+	if p.address.clusterOnly && !l.cluster {
+		return errNoCluster // independent servers that stood in for each other would each grant the lock
 	}
 	p.membership.Store(&now)
 	return nil

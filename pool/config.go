@@ -47,7 +47,11 @@ type Config struct {
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
 	// It may take as long as connecting: four timeouts. It must return when its context ends.
+	// While a connection is open it is asked every two to four minutes, and a new result is sent with AUTH.
 	Credentials CredentialsFunc
+	// NextCredentials replaces that polling, for a source that announces renewals. It waits until there
+	// are other credentials than those given, or until its context ends. Calls may be concurrent.
+	NextCredentials func(ctx context.Context, oldUser, oldPassword string) (user, password string)
 	// Moved is asked up to twice a second while the pool is in use. If it returns true, a new connection
 	// takes over. Default: without Dial, the host name is resolved again.
 	Moved MovedFunc

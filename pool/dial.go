@@ -22,13 +22,13 @@ func (p *Pool) open() (*link, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
 	began := p.config.Clock.Elapsed()
-	l, err := p.dialLink(ctx)
+	l, err := p.dialGreeted(ctx)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, l.cut)
 	l.verifiedAt = began
-	if err = l.handshake(); err == nil {
+	if err = l.detectProxy(); err == nil {
 		err = p.greetCluster(l)
 	}
 	if err == nil && p.config.FailoverGuard > 0 {
@@ -112,24 +112,20 @@ func (p *Pool) dialRedis(ctx context.Context, l *link) (redis.Conn, error) {
 		return nil, err
 	}
 	l.wire = &wire{Conn: raw}
-	dial := func(context.Context, string, string) (net.Conn, error) { return l.wire, nil }
-	options := []redis.DialOption{redis.DialContextFunc(dial)}
-	user, password := p.address.User, p.address.Password()
-	if p.config.Credentials != nil {
-		if user, password, err = p.config.Credentials(ctx); err != nil {
-			if errors.Is(err, context.Canceled) || normalise(err) == ErrTimeout { //nolint:errorlint // it is ours
-				err = errors.New(err.Error()) // callers would take it for their own
-			}
-			return nil, fmt.Errorf("%w: %w", errNoCredentials, err)
-		}
+	user, password, err := p.credentials(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if password != "" {
-		options = append(options, redis.DialUsername(cmp.Or(user, "default")), redis.DialPassword(password))
+	l.login = login{user: user, password: secret.New(password)}
+	c := redis.NewConn(l.wire, 0, 0)
+	stop := context.AfterFunc(ctx, l.wire.abort)
+	if err = l.login.send(c); err == nil && p.address.Database != 0 {
+		_, err = c.Do("SELECT", p.address.Database)
 	}
-	if p.address.Database != 0 {
-		options = append(options, redis.DialDatabase(p.address.Database))
+	if !stop() {
+		err = cmp.Or(err, ctx.Err())
 	}
-	return redis.DialContext(ctx, p.address.Network, p.address.Endpoint, options...)
+	return c, err
 }
 
 func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {

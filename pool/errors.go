@@ -5,13 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -42,6 +40,7 @@ func (timeoutError) Temporary() bool { return true }
 var (
 	errNoConnection  = errors.New("the dialer returned neither a connection nor an error")
 	errNoCredentials = errors.New("no credentials")
+	errNoCluster     = errors.New("the address lists several servers, but this one belongs to no Redis Cluster")
 	errSentinel      = errors.New("the server is a Sentinel, which holds no locks")
 )
 
@@ -61,8 +60,7 @@ func (p *Pool) connectTimeout() error {
 
 // hintAtTLSLocked adds a hint if a server that has never replied closes a connection without TLS.
 func (p *Pool) hintAtTLSLocked(err error) error {
-	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
-	if closed && p.config.TLS == nil && p.connects == 0 {
+	if hungUp(err) && p.config.TLS == nil && p.connects == 0 {
 		return fmt.Errorf("%w (check whether the server wants TLS)", err)
 	}
 	return err
@@ -95,11 +93,16 @@ var permanent = []string{
 	"NOGUARD",     // the failover guard cannot work
 	"WRONGTYPE",   // the name is used by something else
 	"ERR unknown command",
+	"unsupported command", // Envoy
+	"ERR unsupported command",
+	"ERR WRONGPASS", // Azure
+	"ERR NOAUTH",
+	"ERR This instance has Lua scripting support disabled", // Garnet
 	"ERR No such master", // a Sentinel
 	"ERR invalid password",
 	"ERR Client sent AUTH, but no password is set",
 	"ERR AUTH <password> called without any password", // the same, since 6.0
-	"ERR wrong number of arguments for 'auth'",        // a user, before 6.0
+	"ERR wrong number of arguments",                   // a user, before 6.0 and in Kvrocks
 	"ERR DB index is out of range",
 	"ERR invalid DB index",
 	"ERR This instance has cluster support enabled",
@@ -129,7 +132,8 @@ func Permanent(err error) bool {
 		alert     *net.OpError          // the other side refuses us
 	)
 	switch {
-	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard), errors.Is(err, slots.ErrSameCluster):
+	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard), errors.Is(err, slots.ErrSameCluster),
+		errors.Is(err, errKeyless), errors.Is(err, errSeveralNames), errors.Is(err, errNoCluster):
 		return true
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return slices.ContainsFunc(permanentAlerts, func(a tls.AlertError) bool { return a.Error() == alert.Err.Error() })

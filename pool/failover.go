@@ -45,7 +45,7 @@ func (p *Pool) guard() scripts.Guard {
 // new master, and not only when one asks for a lock.
 func (p *Pool) greetGuard(l *link) error {
 	switch {
-	case isReply(l.identity.Err):
+	case isReply(l.identity.Err), l.sharded:
 		return fmt.Errorf("%w without INFO: %w", errNoGuard, l.identity.Err)
 	case l.cluster:
 		return fmt.Errorf("%w on a Redis Cluster, where locks move between servers", errNoGuard)

@@ -31,16 +31,16 @@ type Identity struct {
 // hashSize is the length of a script's hash. Anything else, of any length, would be sent with every call.
 const hashSize = 40
 
+// clusterEnabled is in the INFO of some services that call their mode standalone.
+const clusterEnabled = "cluster_enabled:1\r\n"
+
 // handshake loads the scripts and reads the server's identity, in one round trip.
 func (l *link) handshake() error {
-	// A server that refuses the connection sends the reason and closes it. If we were still
-	// writing, we would get a broken pipe instead of the reason.
-	l.wire.gather()
 	var err error
 	for _, script := range scripts.All() {
 		err = cmp.Or(err, l.conn.Send("SCRIPT", "LOAD", script.Source))
 	}
-	err = cmp.Or(err, l.conn.Send("INFO", "server"), l.conn.Flush(), l.wire.flush())
+	err = cmp.Or(err, l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
 	if err != nil && l.wire != nil { // the reason may have come before; after a write of its own, redigo closes the connection
 		_, reason := l.conn.ReceiveWithTimeout(0)
 		err = cmp.Or(reason, err)
@@ -61,10 +61,10 @@ func (l *link) handshake() error {
 		case i == scripts.Count && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
 			return errSentinel
 		case i == scripts.Count:
-			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n")
+			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
 		case err == nil && len(text) == hashSize:
 			l.hashes[i] = text
-		case err == nil, hasCode(err, "NOPERM"), hasCode(err, "ERR unknown"):
+		case err == nil, hasCode(err, "NOPERM"), hasAnyCode(err, unknownCommand):
 			// Without SCRIPT LOAD the source itself is sent, always.
 		default:
 			refused = cmp.Or(refused, err)
@@ -85,8 +85,8 @@ func parseIdentity(text string, err error) Identity {
 		_, _ = io.WriteString(h, id.RunID) // it cannot fail
 		id.Server = h.Sum64()
 	}
-	if id.RunID == "" || err != nil {
-		id.Err = errors.New("INFO server shows no run id and uptime")
+	if err != nil {
+		id.Err = errors.New("INFO server shows no uptime")
 	} else if seconds > 0 && seconds <= int64(maxTime/time.Second) {
 		id.Uptime = time.Duration(seconds) * time.Second
 	}

@@ -85,11 +85,12 @@ func TestTheIdentityIsWhatInfoSays(t *testing.T) {
 		assert.Equal(t, pool.Identity{RunID: "abc", Server: id.Server}, id)
 	}
 	for _, text := range []string{
-		"", "run_id:abc", "uptime_in_seconds:5", "run_id:\r\nuptime_in_seconds:5",
+		"", "run_id:abc",
 		"run_id:abc\r\nuptime_in_seconds:9999999999999999999999",
 	} {
 		require.Error(t, pool.ParseIdentity(text, nil).Err, text)
 	}
+	assert.Equal(t, pool.Identity{Uptime: 5 * time.Second}, pool.ParseIdentity("uptime_in_seconds:5", nil))
 	denied := redis.Error("NOPERM")
 	assert.Equal(t, pool.Identity{Err: denied}, pool.ParseIdentity("run_id:abc\r\nuptime_in_seconds:5", denied))
 }
@@ -105,8 +106,7 @@ func FuzzParseIdentity(f *testing.F) {
 			assert.Zero(t, id.Uptime, "or the guard could rely on it")
 			return
 		}
-		assert.NotEmpty(t, id.RunID)
-		assert.Contains(t, text, "run_id:"+id.RunID)
+		assert.Contains(t, text, id.RunID)
 		assert.Contains(t, text, "uptime_in_seconds:")
 		assert.NotContains(t, id.RunID, "\n")
 	})

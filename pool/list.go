@@ -80,6 +80,9 @@ func addressEnd(list string) int {
 	if strings.EqualFold(scheme, "unix://") {
 		return socketEnd(list, host)
 	}
+	if clusterURL.MatchString(scheme) {
+		return clusterEnd(list, host)
+	}
 	return wordEnd(list, host)
 }
 

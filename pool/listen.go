@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -55,6 +56,9 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 
 // receive passes on messages until the connection breaks.
 func (p *Pool) receive(subscribed func(string, error), received func(string)) error {
+	if errors.Is(p.Stat().Identity.Err, errKeyless) {
+		return errKeyless
+	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	p.mu.Lock()

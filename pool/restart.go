@@ -11,7 +11,7 @@ func (p *Pool) identifyLocked(l *link) {
 	}
 	// The uptime is the difference of two times in whole seconds, so the real one may be almost a second less.
 	up := max(0, id.Uptime-time.Second)
-	if last.RunID != "" {
+	if p.connects > 1 || l.seamless {
 		up = 0 // another server may have granted locks under this address until now
 	}
 	quarantine := p.config.RestartGuard + p.config.RestartGuard/4 // our clock may be faster than that of a lock's holder

@@ -62,6 +62,18 @@ func (p *Pool) watchSilence(l *link, seen uint64) {
 func (p *Pool) answersElsewhere() bool {
 	ctx, cancel := context.WithTimeout(p.ctx, (connectTimeouts+1)*p.config.Timeout)
 	defer cancel()
-	_, err := p.Ask(ctx, "EVAL return(1) 0") // CLIENT PAUSE WRITE delays EVAL, but not PING; a refusal is an answer, too
-	return err == nil
+	var key string // that of the oldest call, so that a proxy asks the server that is silent
+	p.mu.Lock()
+	if flight := p.flight.all(); len(flight) > 0 {
+		key = flight[0].Script.Key
+	}
+	p.mu.Unlock()
+	l, err := p.dialLink(ctx)
+	if err != nil {
+		return false
+	}
+	defer l.cut()
+	defer context.AfterFunc(ctx, l.cut)()
+	_, err = l.conn.DoWithTimeout(p.config.Timeout, "EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
+	return err == nil || isReply(err)
 }

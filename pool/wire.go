@@ -89,6 +89,20 @@ const (
 	maxDepth = 4
 )
 
+// Limits on a connection to a cluster. Each of its 16384 slots can be a range of its own in CLUSTER
+// SLOTS, with a master and five replicas.
+const (
+	maxClusterBulk  = 1 << 25
+	maxClusterArray = 1 << 20
+)
+
+// admitSlotMaps chooses the limits of a connection that is not in use yet.
+func (w *wire) admitSlotMaps(admit bool) {
+	if w != nil {
+		w.framing.cluster = admit
+	}
+}
+
 var errOversized = errors.New("reply larger than any that is expected here")
 
 // framing follows a RESP stream, and fails on replies that are too large. redigo
@@ -99,6 +113,8 @@ type framing struct {
 	skip  int               // bytes of a bulk string still to come, CRLF included
 	open  [maxDepth + 1]int // elements still to come, per nesting level
 	depth int
+
+	cluster bool // the higher limits apply
 
 	elements, bytes int // of the current reply, by the headers so far
 }
@@ -141,6 +157,10 @@ func (f *framing) header(line []byte) error {
 		return nil
 	}
 	line = bytes.TrimRight(line, "\r\n")
+	mostBytes, mostElements := maxBulk, maxArray
+	if f.cluster {
+		mostBytes, mostElements = maxClusterBulk, maxClusterArray
+	}
 	n, err := strconv.Atoi(string(line[1:]))
 	switch {
 	case err != nil:
@@ -149,7 +169,7 @@ func (f *framing) header(line []byte) error {
 		return fmt.Errorf("negative length in a reply: %.20q", line)
 	case n == -1:
 		f.element()
-	case line[0] == '$' && n > maxBulk-f.bytes, line[0] == '*' && n > maxArray-f.elements:
+	case line[0] == '$' && n > mostBytes-f.bytes, line[0] == '*' && n > mostElements-f.elements:
 		return errOversized
 	case line[0] == '$':
 		f.bytes += n

@@ -138,6 +138,8 @@ func (p *Pool) refusedLocked(c *Call) error {
 		return ErrUnwanted
 	case c.Script.Effect == scripts.Prolongs:
 		return nil // it sets no key that is gone
+	case p.link.sharded && c.setsSeveralNames():
+		return errSeveralNames
 	case p.quarantineEnd > 0 && p.config.Clock.Elapsed() < p.quarantineEnd:
 		return ErrRestarted
 	case c.acquires() && p.window.crowded && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2:

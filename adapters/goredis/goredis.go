@@ -13,13 +13,15 @@
 // For that it sends INFO through the client, up to twice a second while it uses locks. Close waits
 // for that command, which has a timeout of one second.
 //
-// The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts and retries do not
+// The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
+// maintenance notifications do not
 // apply to them. A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). Close
 // waits for one that takes no context until it returns. Close the Locker before a failover client, because that
 // client finds the master. With TLS, Close may take as long as the client's DialTimeout, because go-redis does not
 // cancel its dialler.
 //
-// A StreamingCredentialsProvider keeps one subscription for each node, also after Close.
+// A StreamingCredentialsProvider keeps one subscription for each node, also after Close. The
+// credentials that it renews are sent on the open connections.
 package goredis
 
 import (
@@ -30,11 +32,9 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/auth"
-
 
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
@@ -43,8 +43,9 @@ import (
 // New returns a [redlock.Locker] on the servers of the clients: an odd number of independent
 // masters.
 //
-// A server and its replicas are not independent. A failover client is one node. Clients of a Redis
-// Cluster are refused.
+// A server and its replicas are not independent. A failover client is one node. So is a cluster
+// client, whose NewClient option does not apply. Rings and types that wrap a client, such as an
+// AutoPipeliner, are refused.
 func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option) (*redlock.Locker, error) {
 	nodes := make([]pool.Config, len(clients))
 	for i, client := range clients {
@@ -59,32 +60,48 @@ func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option)
 // Node says how a client reaches its server. The number names the node in errors where the
 // client does not know its address, as behind Sentinels.
 func Node(client redis.UniversalClient, number int) (pool.Config, error) {
-	var options *redis.Options
-	var moved pool.MovedFunc
 	switch c := client.(type) {
 	case *redis.Client:
 		if c == nil {
 			return pool.Config{}, fmt.Errorf("nil client")
 		}
-		options, moved = c.Options(), follow(c)
+		node := config(c.Options(), number)
+		node.Moved = follow(c)
+		return node, nil
 	case *redis.ClusterClient:
-		return pool.Config{}, fmt.Errorf("a cluster client: a lock needs independent servers, and a cluster is one system that can forget a lock in a failover; pass clients of independent servers")
+		return clusterNode(c, number)
 	case *redis.Ring:
 		return pool.Config{}, fmt.Errorf("a ring: it keeps each key on one server, and a lock needs a majority of them; pass a client for each server")
 	default:
-		return pool.Config{}, fmt.Errorf("a client of type %T: want *redis.Client", client)
+		return pool.Config{}, fmt.Errorf("a client of type %T: want *redis.Client or *redis.ClusterClient", client)
 	}
-	return pool.Config{
-		Address: address(options, number), Dial: dialer(options), Credentials: credentials(options),
-		Moved: moved, MaxLifetime: options.ConnMaxLifetime,
-	}, nil
 }
 
-// dialer is that of the client, with the keep-alive of Go's own: every 15 seconds. go-redis has five minutes, and
-// repeats a command if a router has dropped the idle connection meanwhile.
-func dialer(o *redis.Options) pool.DialFunc {
-	return func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, err := o.Dialer(ctx, o.Network, o.Addr)
+func config(o *redis.Options, number int) pool.Config {
+	node := pool.Config{MaxLifetime: o.ConnMaxLifetime}
+	setCredentials(&node, o)
+	u := address(o, number)
+	if o.Password != "" && node.Credentials == nil {
+		u.User = url.UserPassword(o.Username, o.Password)
+	}
+	node.Address = u.String()
+	own, _ := pool.ParseAddress(node.Address) // the Locker reports the error
+	node.Dial = dialer(o, own.Endpoint)
+	return node
+}
+
+// keepAlive finds a dead connection within 30 seconds. go-redis sends its first probe after 30 seconds
+// or five minutes, depending on its version.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
+
+// dialer is that of the client. The endpoint own stands for the client's address; any other is a
+// member of its cluster.
+func dialer(o *redis.Options, own string) pool.DialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == own {
+			network, addr = o.Network, o.Addr
+		}
+		conn, err := o.Dialer(ctx, network, addr)
 		if err != nil {
 			return nil, err // conn may be a nil *tls.Conn
 		}
@@ -93,70 +110,28 @@ func dialer(o *redis.Options) pool.DialFunc {
 			below = encrypted.NetConn()
 		}
 		if tcp, ok := below.(*net.TCPConn); ok {
-			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true}) // not every system has all of it
+			_ = tcp.SetKeepAliveConfig(keepAlive) // not every system has all of it
 		}
 		return conn, nil
 	}
 }
 
-// address returns the address of a client. It has the password, if that is always the same.
-func address(o *redis.Options, number int) string {
-	u := &url.URL{Scheme: "redis", Host: o.Addr, Path: "/" + strconv.Itoa(o.DB)}
+// address returns the address of a client, without credentials.
+func address(o *redis.Options, number int) *url.URL {
+	u := &url.URL{Scheme: "redis", Host: withHost(o.Addr), Path: "/" + strconv.Itoa(o.DB)}
 	switch {
 	case o.Network == "unix":
 		u = &url.URL{Scheme: "unix", Path: o.Addr, RawQuery: "db=" + strconv.Itoa(o.DB)}
 	case o.Addr == failoverAddr:
 		u.Host = fmt.Sprintf("master-%d:6379", number)
-	case strings.HasPrefix(o.Addr, ":"):
-		u.Host = "localhost" + o.Addr
 	}
-	if o.Password != "" && credentials(o) == nil {
-		u.User = url.UserPassword(o.Username, o.Password)
-	}
-	return u.String()
+	return u
 }
 
-// credentials returns the client's provider, in the order in which go-redis looks for it; nil without one.
-func credentials(o *redis.Options) pool.CredentialsFunc {
-	switch {
-	case o.StreamingCredentialsProvider != nil:
-		return (&subscription{provider: o.StreamingCredentialsProvider}).credentials
-	case o.CredentialsProviderContext != nil:
-		return o.CredentialsProviderContext
-	case o.CredentialsProvider != nil:
-		return func(context.Context) (user, password string, err error) {
-			user, password = o.CredentialsProvider()
-			return user, password, nil
-		}
+// withHost completes an address such as ":6379".
+func withHost(addr string) string {
+	if strings.HasPrefix(addr, ":") {
+		return "localhost" + addr
 	}
-	return nil
+	return addr
 }
-
-// subscription lasts from one connection to the next: a provider without any stops to renew its credentials.
-type subscription struct {
-	provider auth.StreamingCredentialsProvider
-	mu       sync.Mutex // guards end
-	end      auth.UnsubscribeFunc
-}
-
-func (s *subscription) credentials(context.Context) (user, password string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now, end, err := s.provider.Subscribe(&listener{})
-	if err != nil {
-		return "", "", err
-	}
-	if s.end != nil {
-		_ = s.end() // the new credentials are good
-	}
-	s.end = end
-	user, password = now.BasicAuth()
-	return user, password, nil
-}
-
-// listener is for credentials that change while a connection is open. The node closes it when
-// they expire, and the next one gets new ones.
-type listener struct{ _ byte } // not empty, or providers could not tell two of them apart
-
-func (*listener) OnNext(auth.Credentials) {}
-func (*listener) OnError(error)           {}

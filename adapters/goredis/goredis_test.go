@@ -156,17 +156,17 @@ func TestEachClientHasAnAddress(t *testing.T) {
 }
 
 func TestWhatIsNoSetOfIndependentMastersIsRefused(t *testing.T) {
-	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}})
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{})
 	ring := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": "127.0.0.1:1"}})
 	t.Cleanup(func() {
 		require.NoError(t, cluster.Close())
 		require.NoError(t, ring.Close())
 	})
 	for text, client := range map[string]redis.UniversalClient{
-		"a cluster client": cluster,
-		"a ring":           ring,
-		"nil client":       (*redis.Client)(nil),
-		"type <nil>":       nil,
+		"a cluster client without addresses": cluster,
+		"a ring":                             ring,
+		"nil client":                         (*redis.Client)(nil),
+		"type <nil>":                         nil,
 	} {
 		_, err := goredis.New([]redis.UniversalClient{client})
 		require.ErrorIs(t, err, redlock.ErrConfig)

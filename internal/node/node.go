@@ -46,5 +46,5 @@ func New(c pool.Config, claims *Claims) (Node, error) {
 	if c.Redigo != nil { // it can dial one server only
 		return newStandalone(c)
 	}
-	return newCluster(c, nil, claims)
+	return newCluster(c, c.Spares(), claims)
 }

@@ -1,0 +1,111 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/secret"
+)
+
+// credentialsEvery is the longest time between two calls of Config.Credentials for an open
+// connection. It suits a source that renews its tokens five minutes before they expire.
+const credentialsEvery = 4 * time.Minute
+
+// login is how a connection has logged in.
+type login struct {
+	user       string
+	password   secret.Text
+	needsAUser bool // the server has refused the password alone
+}
+
+// args returns the arguments of AUTH.
+func (in login) args() []string {
+	switch {
+	case in.user != "":
+		return []string{in.user, in.password.Reveal()}
+	case in.needsAUser:
+		return []string{"default", in.password.Reveal()}
+	}
+	return []string{in.password.Reveal()}
+}
+
+// credentials returns the user and the password that are valid now.
+func (p *Pool) credentials(ctx context.Context) (user, password string, err error) {
+	if p.config.Credentials == nil {
+		return p.address.User, p.address.Password(), nil
+	}
+	if user, password, err = p.config.Credentials(ctx); err == nil {
+		return user, password, nil
+	}
+	if errors.Is(err, context.Canceled) || normalise(err) == ErrTimeout { //nolint:errorlint // it is ours
+		err = errors.New(err.Error()) // callers would take it for their own
+	}
+	return "", "", fmt.Errorf("%w: %w", errNoCredentials, err)
+}
+
+// send logs in on a new connection. Without a user it first sends the password alone, which is all
+// that some servers understand. A Redis that needs no password accepts one only with a user.
+func (in *login) send(c redis.Conn) error {
+	if in.password.Reveal() == "" {
+		return nil
+	}
+	_, first := c.Do("AUTH", redis.Args{}.AddFlat(in.args())...)
+	if in.user != "" || !isReply(first) {
+		return first
+	}
+	in.needsAUser = true
+	_, err := c.Do("AUTH", redis.Args{}.AddFlat(in.args())...)
+	if err == nil || hasAnyCode(err, loggedOut) {
+		return err
+	}
+	return first
+}
+
+// stayLoggedIn sends renewed credentials on the open connection until stop is called. Services close
+// a connection whose token has expired, and then do so on all nodes at once.
+func (p *Pool) stayLoggedIn(in login) (stop func()) {
+	if p.config.Credentials == nil || p.config.Redigo != nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(p.ctx)
+	p.wg.Go(func() {
+		for pause := minPause; sleep(ctx, pause); {
+			user, password := p.nextCredentials(ctx, in)
+			if ctx.Err() != nil || password == "" || user == in.user && password == in.password.Reveal() {
+				pause = maxPause
+				continue
+			}
+			next, done := login{user, secret.New(password), in.needsAUser}, make(chan error, 1)
+			p.Start(Call{
+				Script: scripts.Command("AUTH", next.args()...), Began: p.config.Clock.Elapsed(), Once: true,
+				To: ReceiverFunc(func(_ int, r Result) { done <- r.Err }),
+			})
+			if <-done == nil {
+				in, pause = next, minPause
+			} else {
+				pause = min(max(2*pause, maxPause), probeEvery) // The old login holds meanwhile.
+			}
+		}
+	})
+	return cancel
+}
+
+// nextCredentials waits until there may be other credentials than in, and returns them. It returns
+// none if the user's function fails or panics; the next connection reports that.
+func (p *Pool) nextCredentials(ctx context.Context, in login) (user, password string) {
+	defer func() { _ = recover() }()
+	if p.config.NextCredentials != nil {
+		return p.config.NextCredentials(ctx, in.user, in.password.Reveal())
+	}
+	if sleep(ctx, jittered(credentialsEvery)) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
+		defer cancel()
+		user, password, _ = p.credentials(ctx)
+	}
+	return user, password
+}

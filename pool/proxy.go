@@ -1,0 +1,103 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"syscall"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// A sharding proxy passes on only commands with a key, and sends a script to the server of its first
+// key. Envoy refuses other commands, and twemproxy closes the connection.
+
+// Both errors are permanent.
+var (
+	errKeyless      = errors.New("the proxy closes the connection at commands without a key")
+	errSeveralNames = errors.New("a lock on several names cannot work through a proxy that may keep them on different servers")
+)
+
+// unknownCommand has the wordings of Redis and of Envoy.
+var unknownCommand = []string{"ERR unknown", "unsupported command", "ERR unsupported command"}
+
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// emptyScript returns the arguments of an EVAL that does nothing, on the server of key if one is given.
+func emptyScript(key string) []any {
+	return []any{"return(1)", 1, cmp.Or(key, scripts.Reserved+"probe")}
+}
+
+// dialGreeted returns a link that has had as much of the handshake as its server bears.
+//
+// A server that is restarting hangs up, too. So only one that runs a script and then hangs up at the
+// handshake, on one connection, is taken for a proxy. Each link finds that out anew, so that a wrong
+// conclusion does not last.
+func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
+	var suspected, confirmed bool
+	l, err := p.dialAnd(ctx, func(l *link) error {
+		err := l.handshake()
+		suspected = hungUp(err)
+		return err
+	})
+	if !suspected {
+		return l, err
+	}
+	l, err = p.dialAnd(ctx, func(l *link) error {
+		if _, err := l.do("EVAL", emptyScript("")...); err != nil && !isReply(err) {
+			return err
+		}
+		err := l.handshake()
+		confirmed = hungUp(err)
+		return err
+	})
+	if !confirmed {
+		return l, err
+	}
+	return p.dialAnd(ctx, func(l *link) error {
+		l.identity.Err, l.sharded = errKeyless, true
+		return nil
+	})
+}
+
+// dialAnd dials a link and runs greet on it, until ctx ends.
+func (p *Pool) dialAnd(ctx context.Context, greet func(*link) error) (*link, error) {
+	l, err := p.dialLink(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, l.cut)()
+	// A server that refuses the connection sends the reason and closes it. If we were still
+	// writing, we would get a broken pipe instead of the reason.
+	l.wire.gather()
+	if err := greet(l); err != nil {
+		l.cut()
+		return nil, p.dialError(ctx, err)
+	}
+	return l, nil
+}
+
+// detectProxy tells a proxy from a server on which INFO is disabled: that still knows DBSIZE, even if
+// it denies it.
+func (l *link) detectProxy() error {
+	if !hasAnyCode(l.identity.Err, unknownCommand) {
+		return nil
+	}
+	_, err := l.do("DBSIZE")
+	l.sharded = hasAnyCode(err, unknownCommand)
+	if isReply(err) {
+		return nil
+	}
+	return err
+}
+
+// setsSeveralNames reports whether c can set more than one lock key. Side keys do not count: they are
+// only used together with their lock, and so always on its server.
+func (c *Call) setsSeveralNames() bool {
+	args := c.Script.Args
+	return c.Script.SetsKeys() && args[0].(int) > 1 && !strings.HasPrefix(args[2].(string), scripts.Reserved)
+}
