@@ -51,6 +51,9 @@ func (l *link) handshake() error {
 	var refused error
 	for i := range scripts.Count + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
+		if i == scripts.Count && hasCode(err, "NOPERM") {
+			reply, err = l.do("INFO", "server") // an ACL may allow this section alone
+		}
 		if err != nil && !isReply(err) {
 			return cmp.Or(refused, err) // an error that the server sent before is the reason
 		}

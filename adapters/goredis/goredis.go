@@ -14,8 +14,9 @@
 // for that command, which has a timeout of one second.
 //
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
-// maintenance notifications do not
-// apply to them. A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). Close
+// maintenance notifications do not apply to them.
+//
+// A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). Close
 // waits for one that takes no context until it returns. Close the Locker before a failover client, because that
 // client finds the master. With TLS, Close may take as long as the client's DialTimeout, because go-redis does not
 // cancel its dialler.

@@ -1,0 +1,46 @@
+package goredis_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/adapters/goredis"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+func TestAClientOfAClusterReachesEveryShard(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(3, 0)
+	require.NoError(t, err)
+	const down = "down:6379"
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == down {
+			return nil, errors.New("the server is down")
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	for name, client := range map[string]redis.UniversalClient{
+		"of one member":            redis.NewClient(&redis.Options{Addr: c.Addrs()[0]}),
+		"of all members":           redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs()}),
+		"whose first seed is down": redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{down, c.Addrs()[1]}, Dialer: dial}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer client.Close()
+			l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second))
+			require.NoError(t, err)
+			defer l.Close()
+			for _, key := range []string{"a", "b", "c"} { // one on each shard
+				k, err := l.TryAcquire(t.Context(), key)
+				require.NoError(t, err)
+				require.NoError(t, k.Release(t.Context()))
+			}
+		})
+	}
+}

@@ -1,0 +1,41 @@
+package pool_test
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAMemberSendsARenewedPasswordInTheFormThatItsServerTakes(t *testing.T) {
+	t.Parallel()
+	for _, words := range []int{2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			var issued, accepted atomic.Value
+			issued.Store("old")
+			f := serve(t, &fake{handle: func(n int, _ net.Conn, args []string) string {
+				if args[0] == "AUTH" && len(args) != words {
+					return "-ERR wrong number of arguments\r\n"
+				} else if args[0] == "AUTH" && n == 1 {
+					accepted.Store(args[words-1])
+				}
+				return ":1\r\n"
+			}})
+			seed := f.rig(t, withCredentials(func(context.Context) (string, string, error) { return "", issued.Load().(string), nil }))
+			member, err := seed.Member("fake:6380", nil)
+			require.NoError(t, err)
+			defer member.Close()
+			r := &rig{Pool: member, clock: seed.clock}
+			for range 50 {
+				r.mustCall(t, renew())
+				issued.Store("new")
+				time.Sleep(5 * time.Second)
+			}
+			require.Equal(t, "new", accepted.Load())
+		})
+	}
+}
