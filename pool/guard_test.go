@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -209,9 +208,8 @@ func TestANodeThatDidNotSayWhoItIsIsAskedAgain(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, and runs for %d s", name, age), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
-					var asked atomic.Int64
-					f := serve(t, &fake{info: func(int) string {
-						if asked.Add(1) == 1 {
+					f := serve(t, &fake{info: func(n int) string {
+						if n == 1 {
 							return answer
 						}
 						return info("one", age)
@@ -219,7 +217,7 @@ func TestANodeThatDidNotSayWhoItIsIsAskedAgain(t *testing.T) {
 					r := f.rig(t, withRestartGuard(guard))
 					require.Error(t, r.call(t, acquire("key", "token")).Err)
 					time.Sleep(time.Second)
-					assert.EqualValues(t, 2, asked.Load(), "it is not asked for more than it takes")
+					assert.EqualValues(t, 2, f.dials.Load(), "it is not asked for more than it takes")
 					if !grants {
 						require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
 						time.Sleep(quarantine(guard))

@@ -105,13 +105,17 @@ func TestCheckLeavesNothingBehind(t *testing.T) {
 // sayInstead changes what a node says of itself.
 func sayInstead(w *harness.Wiretap, node, says, instead string) {
 	w.OnReply(func(addr string, reply []byte) []byte {
-		// Bulk strings say how long they are.
-		head, rest, found := bytes.Cut(reply, []byte("\r\n"))
+		// Bulk strings say how long they are. In the handshake, others come before that of INFO.
+		last := max(bytes.LastIndexByte(reply, '$'), 0)
+		if !bytes.Contains(reply[last:], []byte("# Server")) {
+			last = 0
+		}
+		head, rest, found := bytes.Cut(reply[last:], []byte("\r\n"))
 		if addr != node || !found || !bytes.Contains(rest, []byte(says)) || head[0] != '$' {
 			return reply
 		}
 		changed := bytes.Replace(bytes.TrimSuffix(rest, []byte("\r\n")), []byte(says), []byte(instead), 1)
-		return []byte("$" + strconv.Itoa(len(changed)) + "\r\n" + string(changed) + "\r\n")
+		return []byte(string(reply[:last]) + "$" + strconv.Itoa(len(changed)) + "\r\n" + string(changed) + "\r\n")
 	})
 }
 
