@@ -96,3 +96,21 @@ func TestAClusterHasOneVoteAmongNodesOfOtherKinds(t *testing.T) {
 	_, err = on(2).TryAcquire(t.Context(), "alone")
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
 }
+
+func TestTheFirstAttemptGetsPastFailedMembersOfTheURL(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("a frozen member costs a node timeout")
+	}
+	c := start(t, 0)
+	suspectAfter(t, time.Hour, c.Shards...) // the last master stays up without a majority
+	killed, frozen, alive := c.Shards[0].Master, c.Shards[1].Master, c.Shards[2].Master
+	require.NoError(t, killed.Kill())
+	require.NoError(t, frozen.Freeze())
+	for i, first := range []*servers.Server{killed, frozen} {
+		l := open(t, 2*time.Second, "redis+cluster://"+first.Addr()+","+alive.Addr())
+		k, err := l.TryAcquire(t.Context(), nameIn(slotOn(2, i), "first"))
+		require.NoError(t, err)
+		require.NoError(t, k.Release(t.Context()))
+	}
+}
