@@ -86,8 +86,8 @@ test-all: check-go race-note ## the rest: the race detector, every fault, every 
 		echo "==> faults and histories on nodes of kind $$backend, after $$SECONDS s"; \
 		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test -count=1 -timeout=20m $(TESTFLAGS) ./matrix ./history) || exit 1; \
 	done
-	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) ./endurance ./recipes
-	cd integration && go test -count=1 -timeout=20m $(TESTFLAGS) ./failover
+	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) . ./conformance ./endurance ./recipes
+	cd integration && go test -count=1 -p=1 -timeout=20m $(TESTFLAGS) ./failover ./cluster
 	go test -timeout=40m ./internal/lease -everything
 	@$(MAKE) --no-print-directory soak HISTORIES=4000
 	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust $(MUTANTFLAGS)'
