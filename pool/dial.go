@@ -23,6 +23,10 @@ func (p *Pool) open() (*link, error) {
 	defer cancel()
 	began := p.config.Clock.Elapsed()
 	l, err := p.dialGreeted(ctx)
+	if errors.Is(err, errSentinel) {
+		group := Address{Endpoint: cmp.Or(p.address.Endpoint, "host:port"), MasterName: "MASTERNAME", TLS: p.config.TLS != nil}
+		err = fmt.Errorf("%w: write %s, with all Sentinels separated by commas", err, group)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -33,10 +37,6 @@ func (p *Pool) open() (*link, error) {
 	}
 	if err == nil && p.config.FailoverGuard > 0 {
 		err = p.greetGuard(l)
-	}
-	if errors.Is(err, errSentinel) {
-		group := Address{Endpoint: cmp.Or(p.address.Endpoint, "host:port"), MasterName: "MASTERNAME", TLS: p.config.TLS != nil}
-		err = fmt.Errorf("%w: write %s, with all Sentinels separated by commas", err, group)
 	}
 	if !stop() {
 		err = cmp.Or(err, ctx.Err()) // and the connection has ended, too
