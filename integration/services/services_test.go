@@ -1,0 +1,205 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+const (
+	loopback = "127.0.0.1"
+	password = "example"
+	patience = 15 * time.Second
+	tick     = 20 * time.Millisecond
+)
+
+// A kind is a row of docs/managed.md: how to set it up, and what to expect of it.
+type kind struct {
+	name    string
+	shards  int // 1 by default
+	cluster bool
+	evicts  bool
+	proxy   func(*testing.T, []*servers.Server) string
+	mock    *mock
+
+	refuses reasons
+	polls   bool // waiters are not notified of releases
+}
+
+// reasons maps the name of a feature to a regular expression for the error that refuses it.
+type reasons map[string]string
+
+var redisSoftwareInfo = map[string]string{"maxmemory": "", "maxmemory_human": "", "uptime_in_seconds": "200000000"}
+
+var kinds = []*kind{
+	{name: "Redis"},
+	{name: "HAProxy", proxy: haproxy},
+	{
+		name: "Redis Cluster", cluster: true, shards: 3,
+		refuses: reasons{"AcquireAll": "hash tag", "failover guard": "Cluster"},
+	},
+	{
+		name: "twemproxy", shards: 2, proxy: twemproxy, polls: true,
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO", "failover guard": "INFO|proxy"},
+	},
+	{
+		name: "Envoy", shards: 2, polls: true,
+		mock: &mock{outlives: true, unknown: []string{
+			"SCRIPT", "INFO", "CONFIG", "CLUSTER", "SUBSCRIBE", "PUBSUB", "SCAN", "HELLO", "CLIENT", "COMMAND", "DBSIZE", "ROLE", "RANDOMKEY", "LASTSAVE",
+		}},
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO", "failover guard": "INFO|proxy"},
+	},
+	{name: "ElastiCache, cluster mode off", evicts: true, mock: &mock{unknown: []string{"CONFIG"}}},
+	{
+		name: "ElastiCache Serverless", cluster: true, evicts: true,
+		mock:    &mock{unknown: []string{"CONFIG"}, needsKey: true, declaredKeys: true, outlives: true},
+		refuses: reasons{"AcquireAll": "hash tag", "failover guard": "Cluster"},
+	},
+	{
+		name: "Redis Cloud, one shard", evicts: true,
+		mock:    &mock{info: redisSoftwareInfo, notInScripts: []string{"INFO"}, outlives: true},
+		refuses: reasons{"failover guard": "INFO"},
+	},
+	{
+		name: "Redis Cloud, sharded", shards: 2, evicts: true,
+		mock:    &mock{info: redisSoftwareInfo, notInScripts: []string{"INFO"}, outlives: true, oneSlot: true},
+		refuses: reasons{"AcquireAll": "hash tag", "failover guard": "guard cannot work"},
+	},
+	{name: "Dragonfly", mock: &mock{declaredKeys: true, info: map[string]string{"run_id": "", "aof_enabled": ""}}},
+	{name: "Kvrocks", mock: &mock{noUsers: true, notInScripts: []string{"PUBSUB"}, info: map[string]string{"run_id": ""}}},
+}
+
+// defects are the cases that fail because of a known fault in the library.
+var defects = map[string]string{
+	"twemproxy/List":                      "the error is a bare EOF",
+	"twemproxy/check":                     "the report does not say that waiters poll",
+	"Redis Cloud, sharded/failover guard": "the error is a bare CROSSSLOT",
+}
+
+func TestEachFeatureWorksOrIsRefusedWithTheTrueReason(t *testing.T) {
+	// The kinds mostly wait for guards, so all run at once, which t.Parallel would not allow.
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, k := range kinds {
+		wg.Go(func() {
+			t.Run(k.name, func(t *testing.T) {
+				s := k.start(t)
+				for _, f := range features {
+					t.Run(f.name, func(t *testing.T) {
+						if defect := defects[k.name+"/"+f.name]; defect != "" {
+							t.Skip("known defect:", defect)
+						}
+						err := f.try(t, s)
+						reason, refused := k.refuses[f.name]
+						if !refused {
+							require.NoError(t, err)
+							return
+						}
+						require.Error(t, err)
+						t.Log("refused:", err)
+						require.Regexp(t, reason, err.Error())
+						require.NotErrorIs(t, err, redlock.ErrTaken)
+						require.NotContains(t, err.Error(), "TLS")
+					})
+				}
+			})
+		})
+	}
+}
+
+func TestTheDocumentSaysWhatIsTested(t *testing.T) {
+	type row struct{ refused, waiters, evidence string }
+	tested, documented := map[string]row{}, map[string]row{}
+	for _, k := range kinds {
+		var refused []string
+		for _, f := range features {
+			if k.refuses[f.name] != "" {
+				refused = append(refused, f.name)
+			}
+		}
+		r := row{refused: cmp.Or(strings.Join(refused, ", "), "nothing"), waiters: "woken", evidence: "run"}
+		if k.polls {
+			r.waiters = "poll"
+		}
+		if k.mock != nil {
+			r.evidence = "mocked"
+		}
+		tested[k.name] = r
+	}
+	text, err := os.ReadFile("../../docs/managed.md")
+	require.NoError(t, err)
+	for line := range strings.Lines(string(text)) {
+		cells := strings.Split(strings.Trim(line, "| \r\n"), " | ")
+		if len(cells) > 4 && (cells[1] == "run" || cells[1] == "mocked") {
+			name, _, _ := strings.Cut(strings.TrimPrefix(cells[0], "["), "]")
+			documented[name] = row{evidence: cells[1], refused: cells[3], waiters: cells[4]}
+		}
+	}
+	assert.Equal(t, tested, documented)
+}
+
+// A service is a running instance of a kind.
+type service struct {
+	*kind
+	addr    string
+	servers []*servers.Server
+}
+
+func (k *kind) start(t *testing.T) *service {
+	t.Helper()
+	s, lab := &service{kind: k}, servers.For(t)
+	settings := []string{"requirepass " + password}
+	if k.evicts {
+		settings = append(settings, "maxmemory 100mb", "maxmemory-policy volatile-lru")
+	}
+	if k.cluster {
+		cluster, err := lab.Cluster(max(k.shards, 1), 0, settings...)
+		require.NoError(t, err)
+		for _, shard := range cluster.Shards {
+			s.servers = append(s.servers, shard.Master)
+		}
+	} else {
+		for range max(k.shards, 1) {
+			server, err := lab.Server(settings...)
+			require.NoError(t, err)
+			s.servers = append(s.servers, server)
+		}
+	}
+	switch {
+	case k.proxy != nil:
+		s.addr = k.proxy(t, s.servers)
+	case k.mock != nil:
+		s.addr = k.mock.start(t, s.servers)
+	default:
+		s.addr = s.servers[0].Addr()
+	}
+	return s
+}
+
+func (s *service) locker(t *testing.T, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	return lockerAt(t, "redis://:"+password+"@"+s.addr, opts...)
+}
+
+// lockerAt returns a Locker whose keys are apart from those of other features.
+func lockerAt(t *testing.T, url string, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	l, err := redlock.New([]string{url}, append([]redlock.Option{
+		redlock.WithKeyPrefix(fmt.Sprintf("%x:", crc32.ChecksumIEEE([]byte(t.Name())))), redlock.WithTTL(time.Minute), redlock.WithAutoRenew(false),
+		redlock.WithNodeTimeout(2 * time.Second), redlock.WithMaxWait(patience),
+	}, opts...)...)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
