@@ -65,8 +65,12 @@ func (p *Pool) greetGuard(l *link) error {
 	return err
 }
 
-// pausedLocked returns a refusal as a [PausedError], if it is the guard's.
+// pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the
+// guard's key has caused.
 func (p *Pool) pausedLocked(refusal error) error {
+	if p.config.FailoverGuard > 0 && crossesSlots(refusal) {
+		return fmt.Errorf("%w on a sharded server: %w", errNoGuard, refusal)
+	}
 	left, paused := scripts.ParsePaused(replyText(refusal))
 	if !paused || p.config.FailoverGuard == 0 {
 		return refusal

@@ -40,7 +40,7 @@ func (l *link) handshake() error {
 	for _, script := range scripts.All() {
 		err = cmp.Or(err, l.conn.Send("SCRIPT", "LOAD", script.Source))
 	}
-	err = cmp.Or(err, l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
+	err = cmp.Or(err, l.conn.Send("DBSIZE"), l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
 	if err != nil && l.wire != nil { // the reason may have come before; after a write of its own, redigo closes the connection
 		_, reason := l.conn.ReceiveWithTimeout(0)
 		err = cmp.Or(reason, err)
@@ -49,9 +49,10 @@ func (l *link) handshake() error {
 		return err
 	}
 	var refused error
-	for i := range scripts.Count + 1 {
+	const sizeReply, infoReply = scripts.Count, scripts.Count + 1
+	for i := range infoReply + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
-		if i == scripts.Count && hasCode(err, "NOPERM") {
+		if i == infoReply && hasCode(err, "NOPERM") {
 			reply, err = l.do("INFO", "server") // an ACL may allow this section alone
 		}
 		if err != nil && !isReply(err) {
@@ -59,11 +60,13 @@ func (l *link) handshake() error {
 		}
 		text, err := redis.String(reply, err)
 		switch {
+		case i == sizeReply:
+			l.sharded = hasAnyCode(err, unknownCommand) // until detectProxy knows better
 		case hasCode(err, "LOADING"), hasCode(err, "BUSY"): // it will say more in a moment
 			refused = cmp.Or(refused, err)
-		case i == scripts.Count && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
+		case i == infoReply && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
 			return errSentinel
-		case i == scripts.Count:
+		case i == infoReply:
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
 		case err == nil && len(text) == hashSize:
 			l.hashes[i] = text

@@ -2,6 +2,7 @@ package pool_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -180,6 +181,8 @@ type fake struct {
 	// info is what INFO answers, a complete RESP reply; "" for a run id and a
 	// long uptime.
 	info func(n int) string
+	// size is what DBSIZE answers; "" for 0.
+	size string
 	// opened is called when the n-th connection opens, counted from 1. With
 	// false the rest of the conversation is its own affair.
 	opened func(n int, conn net.Conn) bool
@@ -296,6 +299,8 @@ func (f *fake) converse(n int, conn net.Conn) {
 			if f.load != nil {
 				answer = f.load(n, args[2])
 			}
+		case "DBSIZE":
+			answer = cmp.Or(f.size, ":0\r\n")
 		case "INFO":
 			answer = info("one", 1_000_000)
 			if f.info != nil {

@@ -81,14 +81,14 @@ func (p *Pool) dialAnd(ctx context.Context, greet func(*link) error) (*link, err
 	return l, nil
 }
 
-// detectProxy tells a proxy from a server on which INFO is disabled: that still knows DBSIZE, even if
-// it denies it.
+// detectProxy decides what a server is that does not know DBSIZE. It is a proxy if it does not know
+// INFO either, or if DBSIZE works within a script. Otherwise the command was merely disabled.
 func (l *link) detectProxy() error {
-	if !hasAnyCode(l.identity.Err, unknownCommand) {
+	if !l.sharded || l.identity.Err != nil {
 		return nil
 	}
-	_, err := l.do("DBSIZE")
-	l.sharded = hasAnyCode(err, unknownCommand)
+	_, err := l.do("EVAL", "return redis.call('DBSIZE')", 1, scripts.Reserved+"probe")
+	l.sharded = !l.cluster && (err == nil || hasCode(err, "NOPERM"))
 	if isReply(err) {
 		return nil
 	}

@@ -23,6 +23,7 @@ func acquireTwo() *scripts.Call {
 func scriptsOnly(t *testing.T, handshake, other string) *fake {
 	t.Helper()
 	return serve(t, &fake{
+		size: other,
 		load: func(int, string) string { return handshake },
 		info: func(int) string { return handshake },
 		handle: func(_ int, _ net.Conn, args []string) string {
@@ -55,7 +56,7 @@ func TestAShardingProxyLocksOneNameAtATime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const old, recent = "-unsupported command 'x'\r\n", "-ERR unknown command 'x'\r\n"
-		for _, f := range []*fake{hangingUp(t, 1000), scriptsOnly(t, old, old), scriptsOnly(t, recent, recent)} {
+		for _, f := range []*fake{hangingUp(t, 1000), scriptsOnly(t, old, old), scriptsOnly(t, recent, recent), scriptsOnly(t, info("one", 1), recent)} {
 			r := f.rig(t)
 			r.mustCall(t, scripts.Acquire([]string{"a"}, "token", ttl, scripts.Fencing{Least: 1, TTL: ttl}))
 			err := r.call(t, acquireTwo()).Err

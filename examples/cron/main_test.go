@@ -60,7 +60,7 @@ func TestTheJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
 			}
 		}
 		time.Sleep(10*time.Minute - time.Second)
-		assert.NoError(t, cluster.Node(0).FailOver())
+		require.NoError(t, cluster.Node(0).FailOver())
 		log.Print("failover")
 		replicas.Wait()
 	})

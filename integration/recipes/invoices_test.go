@@ -135,8 +135,10 @@ func TestTheScheduledJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
 		for i := range outputs {
 			replicas.Go(func() {
 				out, err := exec.CommandContext(t.Context(), program, node.Addr()).CombinedOutput()
-				assert.NoError(t, err)
 				outputs[i] = string(out)
+				if err != nil {
+					t.Error(err)
+				}
 			})
 		}
 		replicas.Wait()

@@ -80,13 +80,6 @@ var kinds = []*kind{
 	{name: "Kvrocks", mock: &mock{noUsers: true, notInScripts: []string{"PUBSUB"}, info: map[string]string{"run_id": ""}}},
 }
 
-// defects are the cases that fail because of a known fault in the library.
-var defects = map[string]string{
-	"twemproxy/List":                      "the error is a bare EOF",
-	"twemproxy/check":                     "the report does not say that waiters poll",
-	"Redis Cloud, sharded/failover guard": "the error is a bare CROSSSLOT",
-}
-
 func TestEachFeatureWorksOrIsRefusedWithTheTrueReason(t *testing.T) {
 	// The kinds mostly wait for guards, so all run at once, which t.Parallel would not allow.
 	var wg sync.WaitGroup
@@ -97,9 +90,6 @@ func TestEachFeatureWorksOrIsRefusedWithTheTrueReason(t *testing.T) {
 				s := k.start(t)
 				for _, f := range features {
 					t.Run(f.name, func(t *testing.T) {
-						if defect := defects[k.name+"/"+f.name]; defect != "" {
-							t.Skip("known defect:", defect)
-						}
 						err := f.try(t, s)
 						reason, refused := k.refuses[f.name]
 						if !refused {

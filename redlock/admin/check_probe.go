@@ -93,6 +93,7 @@ func (n *server) examine(ctx context.Context, channel string) {
 	if errors.Is(err, io.EOF) { // Some proxies hang up at a command that they do not know.
 		if pong, failed := n.pool.Ask(ctx, "PING"); failed == nil && pong[0].Err == nil {
 			n.roundTrip, n.failed["info"] = pong[0].Received-pong[0].Sent, errors.New("the server hangs up when asked about itself, as some proxies do")
+			n.failed["channels"] = n.failed["info"]
 			return
 		}
 	}

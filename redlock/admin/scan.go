@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 
@@ -84,6 +85,9 @@ func (s *scan) page(ctx context.Context) (_ any, err error) {
 	reply, err := redis.DoWithTimeout(s.conn, s.admin.locker.Node.Timeout, call.Command, call.Args...)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, pool.ErrTimeout
+	}
+	if errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("the server hung up at SCAN, as a proxy without it does: %w", err)
 	}
 	return reply, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"sync"
 	"testing"
@@ -43,7 +44,7 @@ type Lab struct {
 // or fails if CI is true.
 func For(tb testing.TB) *Lab {
 	tb.Helper()
-	if _, err := Binary(); err != nil {
+	if err := recentBinary(); err != nil {
 		if os.Getenv("CI") == "true" {
 			tb.Fatal(err)
 		}
@@ -57,6 +58,19 @@ func For(tb testing.TB) *Lab {
 	})
 	return l
 }
+
+// recentBinary returns an error unless there is a redis-server that can start every kind of setup.
+var recentBinary = sync.OnceValue(func() error {
+	path, err := Binary()
+	if err != nil {
+		return err
+	}
+	version, err := exec.Command(path, "--version").Output()
+	if regexp.MustCompile(` v=[1-6]\.`).Match(version) {
+		return errors.New("these tests need redis-server 7 or later")
+	}
+	return err
+})
 
 // Close kills the servers and removes their files.
 func (l *Lab) Close() (err error) {

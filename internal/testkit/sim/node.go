@@ -487,6 +487,8 @@ func (n *Node) answerLocked(c *conn, out []byte, command []string) []byte {
 		// As Redis does: one whole second of the wall clock less another.
 		uptime := n.store.clock(time.Now()).Unix() - n.store.clock(n.start).Unix()
 		return bulk(out, fmt.Sprintf("# Server\r\nrun_id:%020d%020d\r\nuptime_in_seconds:%d\r\n", n.number+1, n.starts, uptime))
+	case command[0] == "DBSIZE":
+		return integerReply(out, int64(len(n.store.keys)))
 	case command[0] == "PING":
 		return bulk(bulk(append(out, "*2\r\n"...), "pong"), "")
 	case command[0] == "SUBSCRIBE":
