@@ -26,6 +26,7 @@ type Locker struct {
 	cleanup   cleanup
 	lines     lines
 	queues    queues
+	wakeups   *wakeups
 	pacer     pacer
 	competing chan struct{} // has a value for each attempt under way of a caller who waits
 	watched   sync.Map      // the locks that have a timer

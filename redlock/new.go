@@ -3,8 +3,6 @@ package redlock
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -13,7 +11,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
-	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -96,9 +93,9 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l.lines.byKey = make(map[lineKey]*line)
 	l.cleanup.leftovers = make(map[place]*leftover)
 	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
+	l.wakeups = newWakeups()
 	l.queues = queues{
-		locker: l, servers: map[*pool.Pool]*queueServer{},
-		waiters: map[string]*waiter{}, mute: scripts.Mute + strconv.FormatUint(rand.Uint64(), 36),
+		locker: l, full: map[*pool.Pool]time.Duration{},
 		contended: map[string]time.Duration{}, looks: map[string]*time.Timer{}, passed: map[string]time.Duration{},
 	}
 	var claims node.Claims

@@ -2,10 +2,8 @@ package redlock
 
 import (
 	"hash/fnv"
-	"maps"
 	"math"
 	"regexp"
-	"strconv"
 	"sync"
 	"time"
 
@@ -28,36 +26,20 @@ import (
 // acquire it. Queues and calls may be lost. So each waiter also tries again by itself, the first of them soonest.
 type queues struct {
 	locker *Locker
-	mute   string // our name at a node that cannot call our waiters
 
-	mu        sync.Mutex // guards what follows; taken with that of a lock held, never the other way round
-	servers   map[*pool.Pool]*queueServer
-	waiters   map[string]*waiter
-	last      int                      // the number of the newest waiter
-	contended map[string]time.Duration // until when callers who want a key begin with its queue
-	looks     map[string]*time.Timer   // by key, after the latest call (see follow)
-	passed    map[string]time.Duration // when our release has called somebody
+	mu        sync.Mutex                   // guards what follows; taken with that of a lock held, never the other way round
+	full      map[*pool.Pool]time.Duration // until when waiters avoid a server that refuses all writes
+	contended map[string]time.Duration     // until when callers who want a key begin with its queue
+	looks     map[string]*time.Timer       // by key, after the latest call (see follow)
+	passed    map[string]time.Duration     // when our release has called somebody
 }
 
-// queueServer is what is known of a server at which our waiters have queued.
-type queueServer struct {
-	process string        // our name at the server; "": not known yet
-	lost    bool          // the subscription has ended, or the server refuses it
-	full    time.Duration // until when waiters do not queue there, because it refuses all writes
-}
-
-// forgetClosed removes the servers that have left their cluster.
-func forgetClosed[V any](servers map[*pool.Pool]V) {
-	maps.DeleteFunc(servers, func(p *pool.Pool, _ V) bool { return p.Stat().State == pool.Closed })
-}
-
-func (q *queues) server(p *pool.Pool) queueServer {
+// isFull reports whether the server has refused writes a short time ago.
+func (q *queues) isFull(p *pool.Pool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if s := q.servers[p]; s != nil {
-		return *s
-	}
-	return queueServer{}
+	until, known := q.full[p]
+	return known && q.locker.now() < until
 }
 
 // waiter is the head of a line (see lines), and its place in a queue.
@@ -92,77 +74,31 @@ func (w *waiter) notify(n news) {
 	}
 }
 
-// subscribed notes that the node can call our waiters from now on, or cannot. Calls and the queue may be lost.
-func (q *queues) subscribed(node int, n *queueServer, process string, err error) {
-	if pool.Permanent(err) {
-		process = q.mute
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if err != nil && n.lost && n.process == process {
-		return // it is known
-	}
-	n.process, n.lost = process, err != nil
-	for _, w := range q.waiters {
-		w.notify(news{node: node})
-	}
-}
-
-// called takes a call.
-func (q *queues) called(number string) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if w := q.waiters[number]; w != nil {
-		w.notify(news{called: true})
-	}
-}
-
 // refusesWrites finds the errors of a node that keeps no queue for anybody.
 var refusesWrites = regexp.MustCompile("OOM command|Out of memory|MISCONF|NOREPLICAS|READONLY")
 
 // fullFor is for how long waiters queue elsewhere after such an error.
 const fullFor = time.Minute
 
-// process returns our name at the node, "" if that is not known yet. The first call subscribes. Waiters get news when
-// the name changes.
-func (q *queues) process(node int, key string) string {
-	p := q.locker.nodes[node].Server(key)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	n := q.servers[p]
-	if n == nil {
-		forgetClosed(q.servers)
-		n = new(queueServer)
-		q.servers[p] = n
-		p.Listen(func(process string, err error) { q.subscribed(node, n, process, err) }, q.called)
-	}
-	return n.process
-}
-
 // newWaiter returns a waiter; forget must follow.
 func (q *queues) newWaiter(polls time.Duration) *waiter {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.last++
-	w := &waiter{number: strconv.Itoa(q.last), news: make(chan news, 4), polls: min(polls, contendedFor)}
-	q.waiters[w.number] = w
+	w := &waiter{news: make(chan news, 4), polls: min(polls, contendedFor)}
+	w.number = q.locker.wakeups.listen(func(u wakeup) { w.notify(news{called: u.called, node: u.node}) })
 	return w
 }
 
 func (q *queues) forget(w *waiter) {
 	q.leave(w)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	delete(q.waiters, w.number)
+	q.locker.wakeups.forget(w.number)
 }
 
 // join puts the waiter into the queue of a key, or keeps it there. It does not wait for the node, and returns false if we
 // have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is called for so long.
 func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
 	node := q.locker.queueNode(key)
-	process, timeout := q.process(node, key), q.callTimeout(node, key)
+	process, timeout := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.callTimeout(node, key)
 	needs := timeout
-	if process == q.mute {
+	if process == q.locker.wakeups.mute {
 		needs = max(needs, w.polls)
 	}
 	if w.key != key || w.node != node || process != "" && w.process != process || needs > 2*w.needs {
@@ -199,9 +135,8 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 		case r.Err != nil && refusesWrites.MatchString(r.Err.Error()):
 			p := q.locker.nodes[node].Server(key)
 			q.mu.Lock()
-			if s := q.servers[p]; s != nil {
-				s.full = q.locker.now() + fullFor
-			}
+			forgetClosed(q.full)
+			q.full[p] = q.locker.now() + fullFor
 			q.mu.Unlock()
 		}
 		if w != nil {
@@ -318,19 +253,19 @@ func (l *Locker) queueNodes(key string) (ours, usual int) {
 	of, most, reached, fallback := hash(key), uint64(0), uint64(0), uint64(0)
 	for i, n := range l.nodes {
 		p := n.Server(key)
-		stat, node := p.Stat(), l.queues.server(p)
+		stat, lost := p.Stat(), l.wakeups.lost(p)
 		server := stat.Identity.Server
 		if server == 0 {
 			server = hash(p.Host())
 		}
 		weight := (of ^ server) * 0x9e3779b97f4a7c15
-		away := stat.State == pool.Suspect || node.full != 0 && l.now() < node.full
-		if !away && !node.lost && weight >= reached {
+		away := stat.State == pool.Suspect || l.queues.isFull(p)
+		if !away && !lost && weight >= reached {
 			ours, reached = i, weight
 		} else if !away && reached == 0 && weight >= fallback { // no node can call us
 			ours, fallback = i, weight
 		}
-		if (away || node.lost) && stat.Connects == 0 {
+		if (away || lost) && stat.Connects == 0 {
 			weight = math.MaxUint64
 		}
 		if weight >= most {

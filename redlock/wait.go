@@ -343,7 +343,7 @@ const lostCall = 5 * time.Second
 func (c *contender) pause(ctx context.Context, delay, quiet time.Duration, place scripts.Joined) time.Duration {
 	q, least := &c.locker.queues, c.locker.lines.leastPause()
 	arrival := q.arrivalTimeout(c.waiter.node, c.wanted) // by then, a waiter that was called has come, or will not
-	mute := c.waiter.process == q.mute                   // nobody can call us
+	mute := c.waiter.process == c.locker.wakeups.mute    // nobody can call us
 	switch {
 	case c.last == nil, mute && c.attempts == 0: // a waiter that was called may have come and gone
 		return briefly(ctx, max(arrival, min(place.Coming, lostCall), least))

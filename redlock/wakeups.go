@@ -1,0 +1,115 @@
+package redlock
+
+import (
+	"maps"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// wakeups has a Locker's subscriptions, one for each server, and passes what arrives on them to
+// numbered listeners. A queue on a server knows a waiter by the process name and that number.
+type wakeups struct {
+	mute string // our process name at a server that refuses subscriptions
+
+	mu        sync.Mutex // guards what follows
+	servers   map[*pool.Pool]*subscription
+	listeners map[string]func(wakeup)
+	last      int // the number of the newest listener
+}
+
+// subscription is the state of our subscription at one server.
+type subscription struct {
+	process string // our name at the server; "" while it is unknown
+	lost    bool   // the subscription has ended, or the server refuses it
+}
+
+// wakeup is what a listener is told.
+type wakeup struct {
+	// called is set if a server has woken this listener. Otherwise a subscription at the node has
+	// begun or ended, so wake-ups and places in queues may have been lost.
+	called bool
+	node   int
+}
+
+func newWakeups() *wakeups {
+	return &wakeups{
+		mute:    scripts.Mute + strconv.FormatUint(rand.Uint64(), 36),
+		servers: map[*pool.Pool]*subscription{}, listeners: map[string]func(wakeup){},
+	}
+}
+
+// listen registers a listener until forget is called. It runs under w.mu, and must not block.
+func (w *wakeups) listen(listener func(wakeup)) (number string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last++
+	number = strconv.Itoa(w.last)
+	w.listeners[number] = listener
+	return number
+}
+
+func (w *wakeups) forget(number string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.listeners, number)
+}
+
+// process returns our name at a server of the node, or "" while it is unknown. The first call
+// subscribes. Listeners are told when the name changes.
+func (w *wakeups) process(node int, server *pool.Pool) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.servers[server]
+	if s == nil {
+		forgetClosed(w.servers)
+		s = new(subscription)
+		w.servers[server] = s
+		server.Listen(
+			func(process string, err error) { w.subscribed(node, s, process, err) },
+			func(message string) { w.deliver(node, message) },
+		)
+	}
+	return s.process
+}
+
+// lost reports whether the server is known to be unable to wake our listeners.
+func (w *wakeups) lost(server *pool.Pool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.servers[server]
+	return s != nil && s.lost
+}
+
+// subscribed notes that a subscription has begun or ended.
+func (w *wakeups) subscribed(node int, s *subscription, process string, err error) {
+	if pool.Permanent(err) {
+		process = w.mute
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil && s.lost && s.process == process {
+		return // The listeners know already.
+	}
+	s.process, s.lost = process, err != nil
+	for _, listener := range w.listeners {
+		listener(wakeup{node: node})
+	}
+}
+
+// deliver wakes the listener whose number a server has published.
+func (w *wakeups) deliver(node int, message string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if listener := w.listeners[message]; listener != nil {
+		listener(wakeup{called: true, node: node})
+	}
+}
+
+// forgetClosed removes the servers that have left their cluster.
+func forgetClosed[V any](servers map[*pool.Pool]V) {
+	maps.DeleteFunc(servers, func(p *pool.Pool, _ V) bool { return p.Stat().State == pool.Closed })
+}
