@@ -162,7 +162,7 @@ func TestCheckFindsWhatIsUnfitForLocks(t *testing.T) {
 	expect(t, "role", "error")
 
 	a = newAdmin(t, nodes.Start(t, 1, nodes.WithConfig("cluster-enabled", "yes")))
-	expect(t, "role", "error")
+	expect(t, "scripts", "error") // a cluster without slots
 }
 
 func TestOneServerUnderTwoNamesHasOneVote(t *testing.T) {

@@ -8,16 +8,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
 // heldByThree makes a lock that three of five nodes granted: the two others
-// were down.
+// were down. It does not spread to them.
 func heldByThree(t *testing.T, c *nodes.Cluster, l *redlock.Locker, ttl time.Duration) *redlock.Lock {
 	t.Helper()
 	c.Node(3).Kill()
 	c.Node(4).Kill()
-	k, err := l.Acquire(t.Context(), "job", redlock.WithTTL(ttl))
+	k, err := l.Acquire(t.Context(), "job", redlock.WithTTL(ttl), compat.WithRules(compat.Rules{NoRefill: true}))
 	require.NoError(t, err)
 	c.Node(3).Start()
 	c.Node(4).Start()
