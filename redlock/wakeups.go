@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -33,6 +34,7 @@ type wakeup struct {
 	// begun or ended, so wake-ups and places in queues may have been lost.
 	called bool
 	node   int
+	permit int // the permit of a semaphore that is free, or 0
 }
 
 func newWakeups() *wakeups {
@@ -100,12 +102,14 @@ func (w *wakeups) subscribed(node int, s *subscription, process string, err erro
 	}
 }
 
-// deliver wakes the listener whose number a server has published.
+// deliver wakes the listener whose number a server has published. That of a permit may follow it.
 func (w *wakeups) deliver(node int, message string) {
+	number, rest, _ := strings.Cut(message, " ")
+	permit, _ := strconv.Atoi(rest) // The listener checks the range.
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if listener := w.listeners[message]; listener != nil {
-		listener(wakeup{called: true, node: node})
+	if listener := w.listeners[number]; listener != nil {
+		listener(wakeup{called: true, node: node, permit: permit})
 	}
 }
 

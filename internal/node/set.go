@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
@@ -21,6 +22,17 @@ type Locks interface {
 	Contended(name string) bool
 	// Discard deletes the key of name wherever it holds the token, like that of a failed attempt.
 	Discard(name, token string, ttl time.Duration, rules config.Compat)
+}
+
+// PermitLimit is how many permits a semaphore may have.
+const PermitLimit = 1024
+
+// Permits is implemented by [Set.Locks], for *redlock.Lock and redlock.LockOption, which this
+// package cannot name.
+type Permits[Lock, Option any] interface {
+	// AcquirePermit waits for one of the permits of name. Call passOn once, after releasing the
+	// permit: it wakes the next waiter.
+	AcquirePermit(ctx context.Context, name string, permits int, opts ...Option) (permit Lock, passOn func(), err error)
 }
 
 // Handle is embedded in redlock.Locker under an unexported alias, so it must export nothing.

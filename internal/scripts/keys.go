@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -21,6 +22,13 @@ const (
 	calledPrefix  = Reserved + "called:"
 	guardPrefix   = Reserved + "guard:" // followed by the key prefix, since it serves all locks
 )
+
+// Permit returns the name or key of a permit, given that of its semaphore. Numbers begin with 1.
+func Permit(semaphore string, number int) string { return semaphore + "/" + strconv.Itoa(number) }
+
+// SemaphoreKey returns the key whose side keys are a semaphore's queue and claims. It is never set.
+// Each size has its own, so that every waiter in a queue can use every permit that is offered.
+func SemaphoreKey(semaphore string, size int) string { return semaphore + "/1.." + strconv.Itoa(size) }
 
 // withSideKeys returns the lock keys, and then their side keys for one prefix after the other.
 func withSideKeys(keys []string, prefixes ...string) []string {

@@ -21,7 +21,7 @@ type Script struct {
 var files embed.FS
 
 // Count is the number of scripts.
-const Count = 8
+const Count = 10
 
 var (
 	all []*Script
@@ -34,6 +34,8 @@ var (
 	inspect   = load("inspect")
 	guardable = load("guardable")
 	guarded   = load("guard", "acquire").named("guard")
+	survey    = load("survey")
+	permits   = load("permits")
 )
 
 // comments stay here: each connection loads the scripts.

@@ -6,19 +6,27 @@
 //
 // A permit is an ordinary lock: exports/1, exports/2 or exports/3. So it has the guarantees of a lock, and
 // package redlock/admin shows who holds which.
+//
+// Waiters share one queue, and a release wakes the first. The round trips for a permit do not grow
+// with the number of permits. On a Redis Cluster, give a large semaphore a hash tag, as in
+// "{exports}": a search for free permits then takes one command instead of one for each permit.
 package semaphore
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
+	"errors"
+	"sync/atomic"
 
-	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// MaxPermits bounds the number of permits: whoever waits does so for all of them.
+// PermitLimit is the largest number of permits.
+const PermitLimit = node.PermitLimit
+
+// MaxPermits is the largest number of permits that earlier versions accept.
+//
+// Deprecated: Use [PermitLimit].
 const MaxPermits = 32
 
 // Do waits for one of the permits of a name, and calls fn while it holds the permit. Otherwise it is
@@ -35,57 +43,27 @@ const MaxPermits = 32
 // [redlock.WithMaxWait](0), Do can return ErrTaken although a permit is free. With a longer limit, Do can exceed it by the
 // node timeout.
 func Do(ctx context.Context, locker *redlock.Locker, name string, permits int, fn func(ctx context.Context, permit *redlock.Lock) error, opts ...redlock.LockOption) error {
-	if name == "" {
-		return fmt.Errorf("%w: empty name", redlock.ErrConfig)
+	var passOn func()
+	acquire := func(ctx context.Context, opts ...redlock.LockOption) (permit *redlock.Lock, err error) {
+		source := node.SetOf(locker).Locks.(node.Permits[*redlock.Lock, redlock.LockOption])
+		permit, passOn, err = source.AcquirePermit(ctx, name, permits, opts...)
+		return permit, err
 	}
-	if permits < 1 || permits > MaxPermits {
-		return fmt.Errorf("%w: %d permits: not between 1 and %d", redlock.ErrConfig, permits, MaxPermits)
-	}
-	return locker.DoWith(ctx, func(ctx context.Context, opts ...redlock.LockOption) (*redlock.Lock, error) {
-		opts = append(opts, redlock.WithMinHold(0)) // acquire may get more permits than it needs
-		return acquire(ctx, locker, name, permits, opts)
-	}, fn, opts...)
-}
-
-// acquire tries one permit, unless others want it. If it does not get that, it waits for all of them, and keeps the
-// first that it gets. Its places in their queues depend on how long it has waited. So whichever is released first goes
-// to whoever has waited longest, as if there were one queue.
-func acquire(ctx context.Context, locker *redlock.Locker, name string, permits int, opts []redlock.LockOption) (*redlock.Lock, error) {
-	permit := func(i int) string { return fmt.Sprintf("%s/%d", name, i+1) }
-	var won *redlock.Lock
-	first := permit(rand.N(permits))
-	if !node.SetOf(locker).Locks.Contended(first) {
-		if lock, err := locker.TryAcquire(ctx, first, opts...); err == nil {
-			return lock, nil
+	// The hand-over is part of the work, so that Shutdown waits for it.
+	return locker.DoWith(ctx, acquire, func(ctx context.Context, permit *redlock.Lock) error {
+		var passed atomic.Bool
+		handOver := func() {
+			_ = permit.Release(context.WithoutCancel(ctx)) // DoWith gets the same result, and reports it.
+			if !passed.Swap(true) {
+				passOn()
+			}
 		}
-	}
-	ctx, stop := lockctx.WithCancelCause(ctx)
-	defer stop(nil)
-	type result struct {
-		lock *redlock.Lock
-		err  error
-	}
-	results := make(chan result)
-	for i := range permits {
-		go func() {
-			lock, err := locker.Acquire(ctx, permit(i), opts...)
-			results <- result{lock, err}
-		}()
-	}
-	var failed error
-	for range permits {
-		switch r := <-results; {
-		case r.err != nil:
-			failed = r.err // The last one counts: a wait for the caller's own permit fails at once.
-		case won == nil:
-			won = r.lock
-			stop(nil)
-		default:
-			_ = r.lock.Release(ctx) // does not wait: ctx has ended
-		}
-	}
-	if won != nil {
-		return won, nil
-	}
-	return nil, failed
+		defer handOver()
+		defer context.AfterFunc(ctx, func() {
+			if errors.Is(permit.Err(), redlock.ErrReleased) { // fn has released the permit early.
+				handOver()
+			}
+		})()
+		return fn(ctx, permit)
+	}, opts...)
 }

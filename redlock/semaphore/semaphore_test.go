@@ -132,7 +132,7 @@ func TestWithoutAPermitTheErrorIsThatOfALock(t *testing.T) {
 		failed := harness.RequireQuorumError(t, try(2))
 		require.ErrorIs(t, failed, redlock.ErrTaken)
 		require.Equal(t, "holder", failed.Owner)
-		for _, permits := range []int{-1, 0, semaphore.MaxPermits + 1} {
+		for _, permits := range []int{-1, 0, semaphore.PermitLimit + 1} {
 			harness.RequireOutcome(t, try(permits), redlock.ErrConfig)
 		}
 		harness.RequireOutcome(t, semaphore.Do(t.Context(), l, "", 2, nil), redlock.ErrConfig)

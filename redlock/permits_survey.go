@@ -1,0 +1,115 @@
+package redlock
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// survey is what the nodes say about all permits of a semaphore.
+type survey struct {
+	free   []int         // the permits that are free on a quorum, in random order
+	expiry time.Duration // the shortest TTL of a holder
+	taken  bool          // none is free, and holders are the reason for that
+}
+
+// surveyed is the reply of a node about the keys from first up to end.
+type surveyed struct {
+	pool.Result
+	node, first, end int
+}
+
+// permitVotes counts what the nodes have said about one permit.
+type permitVotes struct{ free, held, failed int }
+
+// survey finds the free permits in one round trip. It asks all nodes, since one may have lost keys
+// or have stray ones, but does not wait for a minority unless the result depends on it.
+func (s *semaphore) survey(ctx context.Context) survey {
+	l := s.locker
+	keys := make([]string, s.size)
+	for i := range keys {
+		keys[i] = scripts.Permit(l.config.KeyPrefix+s.name, i+1)
+	}
+	replies := make(chan *surveyed, len(l.nodes)*(1+s.size))
+	ask := func(node, batch int) {
+		for first := 0; first < s.size; first += batch {
+			s.send(node, scripts.Survey(keys[first:first+batch]), func(_ int, r pool.Result) {
+				replies <- &surveyed{r, node, first, first + batch}
+			})
+		}
+	}
+	apart := func(key string) bool { return slots.Of(key) != slots.Of(keys[0]) }
+	for node, n := range l.nodes {
+		if len(n.Servers()) > 1 && slices.ContainsFunc(keys, apart) {
+			ask(node, 1)
+		} else {
+			ask(node, s.size)
+		}
+	}
+
+	votes, expiry := make([]permitVotes, s.size), time.Duration(scripts.Forever)
+	for {
+		select {
+		case r := <-replies:
+			if r.Err != nil && r.Sent == pool.Answered && r.end-r.first > 1 {
+				ask(r.node, 1) // A sharding proxy refuses keys of several slots.
+				continue
+			}
+			expiry = min(expiry, r.count(votes))
+			if found, decided := decideSurvey(votes, len(l.nodes)); decided {
+				found.expiry = expiry
+				return found
+			}
+		case <-ctx.Done():
+			return survey{}
+		case <-l.ops.Closing.Done():
+			return survey{}
+		}
+	}
+}
+
+// count adds the reply to the votes, and returns the shortest TTL in it.
+func (r *surveyed) count(votes []permitVotes) (expiry time.Duration) {
+	expiry = scripts.Forever
+	left, err := scripts.ParseSurvey(r.Reply, r.end-r.first)
+	for i := range r.end - r.first {
+		switch v := &votes[r.first+i]; {
+		case r.Err != nil || err != nil:
+			v.failed++
+		case left[i] == 0:
+			v.free++
+		default:
+			v.held++
+			expiry = min(expiry, left[i])
+		}
+	}
+	return expiry
+}
+
+// decideSurvey reports whether a quorum has spoken about every permit, and either some permit is
+// free or none can turn out to be.
+func decideSurvey(votes []permitVotes, nodes int) (found survey, decided bool) {
+	quorum, open := lease.Quorum(nodes), false
+	if slices.ContainsFunc(votes, func(v permitVotes) bool { return v.free+v.held < quorum && nodes-v.failed >= quorum }) {
+		return survey{}, false
+	}
+	for i, v := range votes {
+		switch {
+		case v.free >= quorum:
+			found.free = append(found.free, i+1)
+		case nodes-v.held-v.failed >= quorum:
+			open = true
+		case nodes-v.failed >= quorum:
+			found.taken = true
+		}
+	}
+	rand.Shuffle(len(found.free), func(i, j int) { found.free[i], found.free[j] = found.free[j], found.free[i] })
+	found.taken = found.taken && found.free == nil
+	return found, found.free != nil || !open
+}

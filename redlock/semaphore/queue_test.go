@@ -1,0 +1,204 @@
+package semaphore_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
+)
+
+func working(d time.Duration) func(context.Context, *redlock.Lock) error {
+	return func(context.Context, *redlock.Lock) error { time.Sleep(d); return nil }
+}
+
+func TestPermitsAreInUseAndCostTheSameHoweverManyThereAre(t *testing.T) {
+	for _, permits := range []int{32, harness.Size(1000, 64)} {
+		t.Run(fmt.Sprint(permits), func(t *testing.T) {
+			synctest.Test(harness.Parallel(t), func(t *testing.T) {
+				const work, window = 200 * time.Millisecond, 400 * time.Millisecond
+				c := harness.NewCluster(t, 1)
+				lockers := []*redlock.Locker{harness.NewLocker(t, c), harness.NewLocker(t, c), harness.NewLocker(t, c)}
+				c.Node(0).SetReplyDelay(time.Millisecond)
+				ctx, cancel := context.WithCancel(t.Context())
+				var all sync.WaitGroup
+				defer all.Wait()
+				defer cancel()
+				var busy, done atomic.Int64
+				job := func(context.Context, *redlock.Lock) error {
+					assert.LessOrEqual(t, busy.Add(1), int64(permits))
+					time.Sleep(work/2 + rand.N(work))
+					busy.Add(-1)
+					return nil
+				}
+				for i := range permits * 5 / 4 {
+					all.Go(func() {
+						for semaphore.Do(ctx, lockers[i%len(lockers)], harness.Job, permits, job) == nil {
+							done.Add(1)
+						}
+					})
+				}
+				time.Sleep(work)
+				done.Store(0)
+				before, use := harness.Calls(c)[0], 0.0
+				for range 100 {
+					time.Sleep(window / 100)
+					use += float64(busy.Load()) / float64(permits) / 100
+				}
+				commands := float64(harness.Calls(c)[0]-before) / float64(done.Load())
+				t.Logf("%.3f of the permits in use; %.1f commands for each", use, commands)
+				assert.Greater(t, use, 0.9)
+				assert.Less(t, commands, 8.0)
+			})
+		})
+	}
+}
+
+func TestWaitersGetTheirTurnsInOrderAndWithoutDelay(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		var all sync.WaitGroup
+		for i := range 6 {
+			l := harness.NewLocker(t, c)
+			all.Go(func() {
+				took := harness.Took(func() { assert.NoError(t, semaphore.Do(t.Context(), l, harness.Job, 2, working(time.Second))) })
+				assert.InDelta(t, time.Duration(1+i/2)*time.Second, took, float64(100*time.Millisecond))
+			})
+			time.Sleep(10 * time.Millisecond)
+		}
+		all.Wait()
+	})
+}
+
+func TestAPermitIsFoundWhenItExpiresAndWithoutWaitingWhenItIsFree(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 3)
+		l := harness.NewLocker(t, c, redlock.WithTTL(time.Hour))
+		for i := range 9 {
+			harness.Acquired(t, l, fmt.Sprint("s/", i+1))
+		}
+		require.NoError(t, semaphore.Do(t.Context(), l, "s", 10, working(0), redlock.WithMaxWait(0)))
+		harness.Acquired(t, l, "s/10", redlock.WithTTL(10*time.Second))
+		for _, limit := range []redlock.LockOption{redlock.WithMaxWait(0), redlock.WithMaxAttempts(3)} {
+			require.ErrorIs(t, semaphore.Do(t.Context(), l, "s", 10, nil, limit), redlock.ErrTaken)
+		}
+		took := harness.Took(func() { require.NoError(t, semaphore.Do(t.Context(), l, "s", 10, working(0))) })
+		assert.LessOrEqual(t, took, 10*time.Second)
+	})
+}
+
+// Older versions wait for permits as for locks, and wake only those who do the same.
+func TestCallersTakeTurnsWithThoseWhoLockAPermitByName(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		c.Node(0).SetReplyDelay(time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		var all sync.WaitGroup
+		for i := range 4 {
+			l, job := harness.NewLocker(t, c), working(200*time.Millisecond)
+			do := func() error { return semaphore.Do(ctx, l, "s", 1, job) }
+			if i%2 == 0 {
+				do = func() error { return l.Do(ctx, "s/1", job) }
+			}
+			all.Go(func() {
+				turns := 0
+				for do() == nil {
+					turns++
+				}
+				t.Logf("caller %d had %d turns", i, turns)
+				assert.GreaterOrEqual(t, turns, 2)
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestAnOutageEndsTheWaitAfterTheTolerance(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 3)
+		l := harness.NewLocker(t, c)
+		harness.Each(c, harness.UpTo(2), (*redlocktest.Node).Hang)
+		brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, semaphore.Do(brief, l, "s", 2, nil), redlock.ErrNoQuorum)
+		took := harness.Took(func() { require.ErrorIs(t, semaphore.Do(t.Context(), l, "s", 2, nil), redlock.ErrNoQuorum) })
+		assert.InDelta(t, redlock.DefaultOutageTolerance, took, float64(1500*time.Millisecond))
+	})
+}
+
+func TestAPauseOfTheGuardIsNoOutageAndCanBeWaitedOut(t *testing.T) {
+	for _, opts := range [][]redlock.LockOption{nil, {redlock.WithMaxWait(0), redlock.WithWaitForGuard(true)}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := harness.ColdLocker(t, harness.NewCluster(t, 1), redlock.WithFailoverGuard(10*time.Second))
+			err := semaphore.Do(t.Context(), l, "s", 2, nil, redlock.WithMaxWait(time.Second))
+			require.Positive(t, harness.RequireQuorumError(t, err).Pause)
+			require.NoError(t, semaphore.Do(t.Context(), l, "s", 2, working(0), opts...))
+		})
+	}
+}
+
+func TestShutdownEndsTheWaitAndHandsThePermitOver(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		l, other := harness.NewLocker(t, c), harness.NewLocker(t, c)
+		var all sync.WaitGroup
+		defer all.Wait()
+		for range 9 {
+			all.Go(func() {
+				assert.ErrorIs(t, semaphore.Do(t.Context(), l, "s", 8, func(ctx context.Context, _ *redlock.Lock) error {
+					<-ctx.Done()
+					return context.Cause(ctx)
+				}), redlock.ErrClosed)
+			})
+		}
+		synctest.Wait()
+		time.AfterFunc(2*time.Second, func() { assert.NoError(t, l.Shutdown(context.Background())) })
+		took := harness.Took(func() { require.NoError(t, semaphore.Do(t.Context(), other, "s", 8, working(0))) })
+		assert.InDelta(t, 2*time.Second, took, float64(10*time.Millisecond))
+	})
+}
+
+func TestTheLastOfAThousandPermitsIsFoundAndHandedOverOnACluster(t *testing.T) {
+	t.Parallel()
+	const permits = 1000
+	c, err := servers.For(t).Cluster(3, 0)
+	require.NoError(t, err)
+	l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour), redlock.WithMaxWait(time.Minute))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, l.Close()) }()
+	for _, name := range []string{"spread", "{tagged}"} {
+		for i := 1; i < permits; i++ {
+			_, err := l.TryAcquire(t.Context(), fmt.Sprint(name, "/", i))
+			require.NoError(t, err)
+		}
+		queued := func() bool {
+			for _, shard := range c.Shards {
+				if keys, _ := redis.Strings(shard.Master.Do("KEYS", "redlock:queue:"+name+"/1..*")); len(keys) > 0 {
+					return true
+				}
+			}
+			return false
+		}
+		next := make(chan error, 1)
+		require.NoError(t, semaphore.Do(t.Context(), l, name, permits, func(context.Context, *redlock.Lock) error {
+			go func() { next <- semaphore.Do(t.Context(), l, name, permits, working(0)) }()
+			require.Eventually(t, queued, time.Minute, 10*time.Millisecond)
+			return nil
+		}, redlock.WithMaxWait(0)))
+		require.NoError(t, <-next)
+	}
+}
