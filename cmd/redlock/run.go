@@ -18,6 +18,7 @@ import (
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/child"
 	"github.com/redquorum/go-redlock/internal/compat"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -33,6 +34,7 @@ func newRun(after rest) *cli.Command {
 		ArgsUsage: "NAME… -- CMD [ARG…]",
 		Description: `Waits for the lock on NAME, runs CMD, and releases the lock when CMD has ended.
 The lock is renewed meanwhile. Several names are locked together, all or none.
+With --permits N, up to N commands run at once: each holds one of NAME/1 to NAME/N.
 
 CMD uses the standard input and output of this command, and receives its signals.
 The environment of CMD has REDLOCK_NAME (several names are separated by newlines),
@@ -73,6 +75,7 @@ The exit status is that of CMD, or
 				Name: "grace", HideDefault: true,
 				Usage: "the time between SIGTERM and SIGKILL (default: 5s, or a third of --ttl or --max-hold if that is less)",
 			},
+			&cli.IntFlag{Name: "permits", Usage: "let up to `N` commands run at once, each with one of the locks NAME/1 to NAME/N", HideDefault: true},
 			&cli.StringFlag{Name: "owner", Usage: "a label of up to 128 bytes that shows who holds the lock (default: host:pid)"},
 			&cli.IntFlag{
 				Name: "conflict-exit-code", Aliases: []string{"E"}, Value: exitTaken,
@@ -130,6 +133,10 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		return r, usage("run: --wait %v: want more than 0; --try makes one attempt", c.Duration("wait"))
 	case c.IsSet("timeout") && (c.Bool("try") || c.IsSet("wait")):
 		return r, usage("run: give only one of -w, --wait and --try")
+	case c.IsSet("permits") && len(r.names) > 1:
+		return r, usage("run: --permits takes one name")
+	case c.IsSet("permits") && c.Duration("min-hold") != 0:
+		return r, usage("run: --permits cannot be combined with --min-hold")
 	case ttl <= 0:
 		return r, usage("run: --ttl %v: want more than 0", ttl)
 	case r.grace < 0 || r.grace > ttl/2:
@@ -193,7 +200,7 @@ func (r *runner) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = locker.Close() }() // what it could not do ends with the TTL
-	lock, err := r.acquire(ctx, locker)
+	lock, passOn, err := r.acquire(ctx, locker)
 	if err != nil {
 		return err
 	}
@@ -204,6 +211,7 @@ func (r *runner) run(ctx context.Context) error {
 	result, err := r.attend(ctx, lock, signals)
 	kept := time.Since(acquired) + lock.Validity() // even if nobody confirms the release
 	released := lock.Release(ctx)
+	passOn()
 	if err != nil && !result.Stopped && r.IsSet("min-hold") { // CMD was never started, so others may try at once
 		for _, name := range lock.Names() {
 			compat.Discard(locker, name, lock.Token(), r.Duration("ttl"), compat.Rules{})
@@ -248,11 +256,18 @@ func (r *runner) connect() (*redlock.Locker, error) {
 	return connect(r.Command, r.log, opts...)
 }
 
-func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
+// acquire gets the lock or a permit. passOn must follow its release.
+func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (lock *redlock.Lock, passOn func(), err error) {
+	var opts []redlock.LockOption
 	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
-		return locker.AcquireAll(ctx, r.names, redlock.WithMaxWait(0))
+		opts = append(opts, redlock.WithMaxWait(0))
 	}
-	return locker.AcquireAll(ctx, r.names)
+	if r.IsSet("permits") {
+		source := node.SetOf(locker).Locks.(node.Permits[*redlock.Lock, redlock.LockOption])
+		return source.AcquirePermit(ctx, r.names[0], r.Int("permits"), opts...)
+	}
+	lock, err = locker.AcquireAll(ctx, r.names, opts...)
+	return lock, func() {}, err
 }
 
 // attend runs the command under the lock. It returns an error if that could
