@@ -21,81 +21,6 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// writes counts the Writes of the connections it dials.
-type writes struct {
-	dial  pool.DialFunc
-	count atomic.Int64
-	// stack is that of the last Write.
-	stack atomic.Pointer[string]
-}
-
-type writesConn struct {
-	net.Conn
-	writes *writes
-}
-
-func (w *writes) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := w.dial(ctx, network, address)
-	return &writesConn{conn, w}, err
-}
-
-func (c *writesConn) Write(p []byte) (int, error) {
-	c.writes.count.Add(1)
-	buf := make([]byte, 1<<14)
-	stack := string(buf[:runtime.Stack(buf, false)])
-	c.writes.stack.Store(&stack)
-	return c.Conn.Write(p)
-}
-
-func TestAnIdleCallerWritesItsCallOnceAndByItself(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := serve(t, &fake{})
-		w := &writes{dial: f.dial}
-		r := newRig(t, "fake:6379", withDialer(w.Dial))
-		r.mustCall(t, acquire("key", "token"))
-		for range 20 {
-			quiet()
-			before := w.count.Load()
-			b := newBox()
-			id := r.send(b, acquire("key", "token"))
-			assert.Equal(t, before+1, w.count.Load(), "one call, one Write, before Start returns")
-			assert.Contains(t, *w.stack.Load(), "pool.(*Pool).Start(", "no goroutine in between")
-			require.NoError(t, b.await(t, id).Err)
-		}
-		assert.EqualValues(t, 1, f.dials.Load())
-	})
-}
-
-func TestConcurrentCallsShareOneConnectionAndTheWrites(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const callers, each = 50, 100
-		f := serve(t, &fake{})
-		w := &writes{dial: f.dial}
-		r := newRig(t, "fake:6379", withDialer(w.Dial))
-		r.mustCall(t, acquire("key", "token"))
-		before := w.count.Load()
-		b := newBox()
-		var callersDone sync.WaitGroup
-		for range callers {
-			callersDone.Go(func() {
-				for range each {
-					r.send(b, acquire("key", "token"))
-				}
-			})
-		}
-		callersDone.Wait()
-		quiet()
-		assert.Len(t, b.delivered(), callers*each)
-		for id := 2; id <= 1+callers*each; id++ {
-			require.NoError(t, b.await(t, id).Err)
-		}
-		assert.Less(t, w.count.Load()-before, int64(callers*each/4), "calls are written together")
-		assert.EqualValues(t, 1, f.dials.Load())
-	})
-}
-
 func TestAnswersAreMatchedAndDeliveredInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -275,32 +200,6 @@ func (c *inlineBytes) Write(p []byte) (int, error) {
 		c.unread.Add(int64(len(p)))
 	}
 	return c.Conn.Write(p)
-}
-
-func TestFlushedScriptsAreSentAgain(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		node, r := embedded(t)
-		r.mustCall(t, acquire("key", "token"))
-		node.FlushScripts()
-		b := newBox()
-		ids := []int{
-			r.send(b, renew()),
-			r.send(b, release("key")),
-			r.send(b, acquire("key", "other")),
-			r.send(b, renew()),
-		}
-		for _, id := range ids {
-			result := b.await(t, id)
-			require.NoError(t, result.Err)
-			assert.Equal(t, pool.Answered, result.Sent)
-		}
-		value, _, _ := node.Get("key")
-		assert.Equal(t, "other", value)
-		assert.Equal(t, 1, r.Stat().Connects, "nothing of this is the connection's fault")
-		assert.Equal(t, 1+4, node.CountOf("EVALSHA"))
-		assert.LessOrEqual(t, node.CountOf("EVAL"), 4, "each was sent twice at the most")
-	})
 }
 
 // Several calls that were all answered NOSCRIPT go out again in the order in

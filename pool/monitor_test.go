@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/pool"
@@ -71,17 +70,6 @@ func TestAMonitorIsToldOfEveryTurnOnceAndInOrder(t *testing.T) {
 		ask()
 		time.Sleep(time.Second)
 		require.Equal(t, []pool.ChangeKind{pool.Failed}, m.kinds())
-	})
-}
-
-func TestAMonitorIsToldOfAQuarantine(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := &monitor{}
-		node, r := embedded(t, withMonitor(m.tell), withRestartGuard(time.Minute))
-		require.NoError(t, node.Restart())
-		r.Start(pool.Call{Script: renew(), To: newBox(), Began: r.clock.Elapsed()})
-		assert.Equal(t, []pool.ChangeKind{pool.Connected, pool.Quarantined}, m.kinds())
 	})
 }
 

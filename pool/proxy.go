@@ -84,7 +84,7 @@ func (p *Pool) dialAnd(ctx context.Context, greet func(*link) error) (*link, err
 // detectProxy decides what a server is that does not know DBSIZE. It is a proxy if it does not know
 // INFO either, or if DBSIZE works within a script. Otherwise the command was merely disabled.
 func (l *link) detectProxy() error {
-	if !l.sharded || l.identity.Err != nil {
+	if hasInfo := l.identity.Err == nil; !l.sharded || !hasInfo {
 		return nil
 	}
 	_, err := l.do("EVAL", "return redis.call('DBSIZE')", 1, scripts.Reserved+"probe")
