@@ -198,6 +198,18 @@ func TestWhoCannotBeCalledHasTimeToLook(t *testing.T) {
 	})
 }
 
+func TestAPatternSubscriberKeepsNoDeadWaiterAlive(t *testing.T) {
+	onQueues(t, func(q *queue) {
+		viewer := redis.PubSubConn{Conn: q.dial()}
+		require.NoError(q.t, viewer.PSubscribe(scripts.CallPrefix+q.prefix+"*"))
+		require.IsType(q.t, redis.Subscription{}, viewer.Receive())
+		q.do("ZADD", "redlock:queue:"+q.key, 1, scripts.Waiter(q.prefix+"dead", "1", 0), 2, q.me("2"))
+		q.release(q.conn, 0)
+		require.Zero(q.t, q.waiters())
+		assert.Equal(q.t, "2", q.called())
+	})
+}
+
 func FuzzParseJoin(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {

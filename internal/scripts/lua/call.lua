@@ -31,6 +31,11 @@ local function call_next(queue, called, age, timeout)
       redis.pcall('PEXPIRE', queue, 300000) -- the queue may have been empty
       return coming
     end
+    -- PUBLISH also counts subscribers to patterns, so NUMSUB decides who is alive. It comes second, because in a
+    -- cluster the message also reaches a waiter that subscribes at another server.
+    if receivers > 0 then
+      receivers = redis.pcall('PUBSUB', 'NUMSUB', 'redlock:call:' .. (process or ''))[2] or receivers
+    end
     if mute or receivers > 0 then
       redis.pcall('SET', called, process, 'PX', time)
       coming = time
