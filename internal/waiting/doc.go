@@ -1,0 +1,37 @@
+// Package waiting decides when a caller that waits for a lock joins a queue, sleeps, makes an
+// attempt or leaves. It sends nothing, reads no clock, and is given its randomness.
+//
+// The waiters for a name queue at one node, where a release wakes the first of them, the head. The
+// node then records a claim: for a few round trips it wakes nobody else. A waiter rechecks the
+// queue by joining again, which keeps its place, and wakes the head if the key is free and
+// unclaimed. All this is only a hint, because a woken waiter must still win a quorum.
+//
+// On a healthy network, the waiters for one name take turns. Under faults nobody starves, but
+// shares may be unequal.
+//
+// # Rules
+//
+// Each rule has its scenarios in the file of its name in testdata.
+//
+//  1. turn: A refused caller joins the queue, and makes one attempt for each turn that it is given.
+//     Otherwise the cost of a release would grow with the number of waiters.
+//  2. yield: A process that has just met rivals joins before its first attempt. It is awake, and
+//     would always beat the waiter that it has woken.
+//  3. claim: A waiter sleeps through another's claim. Otherwise near waiters would overtake a
+//     distant one. The client that caused the claim rechecks afterwards, in case nobody came.
+//  4. backoff: The head retries with exponential backoff, because a wake-up can be lost.
+//  5. recheck: The others only recheck, the less often the further back they are. They make an
+//     attempt once the queue has stalled, as it does behind a stopped process and a stray key.
+//  6. expiry: Nobody sleeps much beyond the holder's TTL. A crashed holder wakes nobody, and the
+//     waiters ahead may have given up.
+//  7. split: A waiter that may have split the votes retries after a few round trips, with jitter
+//     and backoff. Nobody may hold the lock, and then no release will come.
+//  8. follow: A waiter leaves a node that the holder keeps lacking. The holder may be cut off from
+//     that node, and would never wake anybody there.
+//  9. poll: A waiter that cannot be woken retries at its retry delay, as when the holder uses
+//     another library.
+//  10. rejoin: A waiter joins again if its place may be lost, and makes an attempt if the node does
+//     not reply. Otherwise one failed node would stop everybody.
+//  11. sweep: Some releases wake a waiter at every node, because clients can disagree on where the
+//     queue is.
+package waiting

@@ -1,0 +1,79 @@
+package waiting
+
+import "time"
+
+// Kind says what has happened to a waiter.
+type Kind int
+
+// The kinds of events.
+const (
+	Began        Kind = iota // the caller wants the lock
+	Refused                  // an attempt has found the lock taken
+	JoinSent                 // the join is on its way to the node in the View
+	JoinUnsent               // the process has no subscription at that node yet
+	Joined                   // the node has replied to a join
+	JoinFailed               // the node has not accepted a join
+	Woken                    // a wake-up has arrived
+	Resubscribed             // a subscription has begun or ended
+	TimedOut                 // the sleep is over
+)
+
+// Event is the input of [Waiter.Handle].
+type Event struct {
+	Kind    Kind
+	Refusal Refusal // set for Refused
+	Place   Place   // set for Joined
+	Node    int     // set for Resubscribed
+}
+
+// Nodes is a set of nodes, with one bit for each.
+type Nodes uint16
+
+// Has reports whether the node is in the set.
+func (s Nodes) Has(node int) bool { return s&(1<<node) != 0 }
+
+// Refusal describes an attempt that has found the lock taken.
+type Refusal struct {
+	Granted, Refused, Failed Nodes
+
+	ByQuorum bool          // a quorum has refused
+	Foreign  bool          // the holder uses another library
+	TTL      time.Duration // the time until a quorum is free, or 0 if it is unknown
+	Took     time.Duration
+}
+
+// Place is a node's reply to a join.
+type Place struct {
+	Ahead    int           // the number of waiters ahead
+	TTL      time.Duration // what is left of the key's TTL, or 0 if the key is free
+	WokeHead bool          // the join has woken the head
+	Claim    time.Duration // what is left of a claim, or 0 if none is known
+}
+
+// View is what the process knows at the time of an event.
+type View struct {
+	Now           time.Duration
+	UntilDeadline time.Duration // very long if the caller has no deadline
+	Node          int           // where to queue, leaving out [Waiter.Avoided]
+	ClaimWindow   time.Duration // see [ClaimWindow]
+	MinSleep      time.Duration // bounds the load of a process that waits for many names
+	Contended     bool          // the process has met rivals within [ContendedFor]
+	PollOnly      bool          // the node cannot wake this process
+}
+
+// Action is what the caller must do next.
+type Action int
+
+// The actions.
+const (
+	Sleep Action = iota // wait for an event, or report TimedOut at Step.Until
+	Join                // join the queue, leaving any other, and report JoinSent or JoinUnsent
+	Try                 // make an attempt; if it is refused, report the events since, then Refused
+)
+
+// Step is the output of [Waiter.Handle].
+type Step struct {
+	Do    Action
+	Until time.Duration // set for Sleep
+	Quiet time.Duration // for so long after a Join, a free key must wake nobody
+}

@@ -1,0 +1,118 @@
+package waiting_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/waiting"
+)
+
+// A scenario is a paragraph of a file in testdata, with lines of the form "event -flags => step".
+// The retry delay is 50 to 250 ms, a claim lasts 10 ms, and an attempt takes 1 ms. Flags of the
+// view stay in force. Time passes only in "timeout".
+type scenario struct {
+	waiter waiting.Waiter
+	view   waiting.View
+	step   waiting.Step
+}
+
+var kinds = map[string]waiting.Kind{
+	"begin": waiting.Began, "refused": waiting.Refused, "sent": waiting.JoinSent,
+	"unsent": waiting.JoinUnsent, "joined": waiting.Joined, "failed": waiting.JoinFailed,
+	"woken": waiting.Woken, "resubscribed": waiting.Resubscribed, "timeout": waiting.TimedOut,
+}
+
+func nodes(set *waiting.Nodes) func(string) error {
+	return func(digits string) error {
+		for _, digit := range digits {
+			*set |= 1 << (digit - '0')
+		}
+		return nil
+	}
+}
+
+func (s *scenario) play(t *testing.T, words []string) string {
+	e, v := waiting.Event{Refusal: waiting.Refusal{Took: time.Millisecond}}, &s.view
+	f := flag.NewFlagSet(words[0], flag.ContinueOnError)
+	f.IntVar(&v.Node, "node", v.Node, "")
+	f.BoolVar(&v.Contended, "contended", v.Contended, "")
+	f.BoolVar(&v.PollOnly, "poll-only", v.PollOnly, "")
+	f.DurationVar(&v.UntilDeadline, "deadline", v.UntilDeadline, "")
+	f.DurationVar(&v.MinSleep, "min-sleep", v.MinSleep, "")
+	f.Func("granted", "", nodes(&e.Refusal.Granted))
+	f.Func("by", "", nodes(&e.Refusal.Refused))
+	f.BoolVar(&e.Refusal.ByQuorum, "quorum", false, "")
+	f.BoolVar(&e.Refusal.Foreign, "foreign", false, "")
+	f.DurationVar(&e.Refusal.TTL, "free-in", 0, "")
+	f.IntVar(&e.Place.Ahead, "ahead", 0, "")
+	f.DurationVar(&e.Place.TTL, "ttl", 0, "")
+	f.DurationVar(&e.Place.Claim, "claim", 0, "")
+	f.BoolVar(&e.Place.WokeHead, "woke-head", false, "")
+	f.IntVar(&e.Node, "at", 0, "")
+	held, won, lowest := f.Duration("held", 0, ""), f.Bool("won", false, ""), f.Bool("lowest-draw", false, "")
+	require.NoError(t, f.Parse(words[1:]))
+	s.waiter.Random = func(n time.Duration) time.Duration {
+		if *lowest {
+			return 0
+		}
+		return n / 2
+	}
+	switch words[0] {
+	case "sweeps":
+		return strconv.FormatBool(waiting.Sweeps(*held, v.ClaimWindow, s.waiter.Random))
+	case "leaves":
+		return strconv.FormatBool(s.waiter.MustLeave(*won))
+	case "avoids":
+		return strconv.FormatBool(s.waiter.Avoided().Has(e.Node))
+	case "timeout":
+		v.Now = s.step.Until
+	}
+	require.Contains(t, kinds, words[0])
+	e.Kind = kinds[words[0]]
+	switch s.step = s.waiter.Handle(e, *v); {
+	case s.step.Do == waiting.Try:
+		return "try"
+	case s.step.Do == waiting.Sleep:
+		return fmt.Sprint("sleep ", s.step.Until-v.Now)
+	case s.step.Quiet > 0:
+		return "join quietly"
+	}
+	return "join"
+}
+
+func TestEveryRuleHoldsInItsScenarios(t *testing.T) {
+	doc, err := os.ReadFile("doc.go")
+	require.NoError(t, err)
+	rules := regexp.MustCompile(`\d\. (\w+):`).FindAllStringSubmatch(string(doc), -1)
+	files, err := filepath.Glob("testdata/*.txt")
+	require.NoError(t, err)
+	require.Len(t, rules, len(files))
+	for _, rule := range rules {
+		t.Run(rule[1], func(t *testing.T) {
+			text, err := os.ReadFile("testdata/" + rule[1] + ".txt")
+			require.NoError(t, err)
+			fresh := scenario{
+				waiter: waiting.Waiter{MinDelay: 50 * time.Millisecond, MaxDelay: 250 * time.Millisecond},
+				view:   waiting.View{UntilDeadline: time.Hour, ClaimWindow: 10 * time.Millisecond},
+			}
+			s := fresh
+			for i, line := range strings.Split(string(text), "\n") {
+				if line == "" {
+					s = fresh
+				} else if !strings.HasPrefix(line, "#") {
+					event, want, _ := strings.Cut(line, " => ")
+					require.Equal(t, want, s.play(t, strings.Fields(event)), "line %d: %s", i+1, line)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,42 @@
+package waiting
+
+import "time"
+
+const (
+	// ContendedFor is how long a process yields after it has met rivals.
+	ContendedFor = time.Second
+
+	maxBackoff   = 5 * time.Second        // how long a lost wake-up may go unnoticed
+	maxSleep     = 2 * time.Minute        // less than half of the time for which a node keeps a queue
+	maxStagger   = 30 * time.Second       // how much longer than the head a waiter may sleep
+	expiryStep   = 10 * time.Millisecond  // the stagger for each place when the holder's TTL ends
+	replySlack   = 50 * time.Millisecond  // how much longer than a claim a healthy node may take
+	minRoundTrip = 250 * time.Microsecond // stands in for an attempt that was too short to measure
+	sweepOneIn   = 8                      // the odds of a sweep after a short hold
+)
+
+// Random returns a duration in [0, n), for a positive n.
+type Random func(n time.Duration) time.Duration
+
+// ClaimWindow returns how long a woken waiter may take to reach a node. The timeout bounds it,
+// because the machine may have been suspended during a round trip.
+func ClaimWindow(roundTrip, timeout time.Duration) time.Duration {
+	return min(4*roundTrip, timeout, maxSleep) + 5*time.Millisecond
+}
+
+// AfterClaim returns how long it takes until a claim has certainly been used or has expired.
+func AfterClaim(window time.Duration) time.Duration { return min(window, maxBackoff) * 3 / 2 }
+
+// Yield returns how long a single attempt, which joins no queue, is delayed by the yield rule.
+func Yield(window, untilDeadline time.Duration) time.Duration {
+	return min(AfterClaim(window), untilDeadline/2)
+}
+
+// Sweeps reports whether a release wakes a waiter at every node. That is rare after a short hold,
+// where the extra commands would lower the rate of hand-overs.
+func Sweeps(held, window time.Duration, random Random) bool {
+	return held > window || random(sweepOneIn) == 0
+}
+
+// doubled returns d, doubled n times. It cannot overflow.
+func doubled(d time.Duration, n int) time.Duration { return min(d, maxSleep) << min(n, 16) }

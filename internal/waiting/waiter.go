@@ -1,0 +1,195 @@
+package waiting
+
+import "time"
+
+// Waiter is the state of one caller. Set the exported fields before the first event.
+type Waiter struct {
+	MinDelay, MaxDelay time.Duration // the bounds of the retry delay
+	AlwaysPoll         bool          // the caller wants no backoff
+	Random             Random
+
+	step    Step   // the latest step
+	onTimer Action // what follows the current sleep
+
+	node    int   // where the latest join went
+	sent    bool  // that join was sent
+	placed  bool  // the node has replied to it
+	woken   bool  // the waiter has been given a turn since
+	owed    bool  // that turn came during an attempt, and is still unused
+	ahead   int   // the number of waiters ahead, as last reported
+	avoided Nodes // the nodes that the holder lacks
+
+	tried      bool          // an attempt has been refused
+	refusal    Refusal       // the latest such attempt
+	refusedAt  time.Duration // when it ended
+	progressAt time.Duration // when the waiter last made an attempt or moved up
+	retries    int           // the attempts and rechecks since the last turn
+	splits     int           // the attempts in a row that may have split the votes
+	splitAt    time.Duration // when the first of them ended
+	splitDelay time.Duration // the sleep after the latest attempt if it is one of them, or 0
+}
+
+// Avoided returns the nodes at which the waiter does not want to queue.
+func (w *Waiter) Avoided() Nodes { return w.avoided }
+
+// MustLeave reports whether a caller that stops waiting has to tell the node. A wake-up removes
+// the waiter from the queue, but an unused turn must be passed on.
+func (w *Waiter) MustLeave(won bool) bool { return !won || !w.woken || !w.placed }
+
+// Handle takes an event, and returns what to do next.
+func (w *Waiter) Handle(e Event, v View) Step {
+	w.step = w.next(e, v)
+	return w.step
+}
+
+func (w *Waiter) next(e Event, v View) Step {
+	w.placed = w.placed || e.Kind == Joined
+	// A wake-up and the reply to a join can both announce the same turn.
+	if turn := e.Kind == Woken || e.Place.WokeHead && e.Place.Ahead == 0; turn && !w.woken {
+		w.woken, w.owed, w.retries = true, w.step.Do == Try, 0
+		return Step{Do: Try}
+	}
+	if w.step.Do == Try && e.Kind != Refused {
+		return w.step
+	}
+	switch e.Kind {
+	case Began:
+		w.progressAt = v.Now
+		if v.Contended { // yield
+			return w.join()
+		}
+		return Step{Do: Try}
+	case Refused:
+		return w.refused(e.Refusal, v)
+	case JoinSent: // rejoin
+		w.node, w.sent, w.placed, w.woken = v.Node, true, false, false
+		return w.sleep(v, min(v.ClaimWindow+replySlack, v.UntilDeadline/2), Try)
+	case JoinUnsent:
+		w.sent = false
+		return w.withoutQueue(v)
+	case Joined:
+		return w.joined(e.Place, v)
+	case JoinFailed:
+		if v.Node != w.node { // rejoin
+			return w.join()
+		}
+		return w.withoutQueue(v)
+	case Resubscribed:
+		if !w.sent || e.Node == w.node || v.Node != w.node { // rejoin
+			return w.join()
+		}
+	case TimedOut:
+		if w.onTimer == Try {
+			return Step{Do: Try}
+		}
+		w.retries++
+		w.splitDelay = 0
+		return w.join()
+	case Woken: // This turn has been used.
+	}
+	return w.step
+}
+
+func (w *Waiter) refused(r Refusal, v View) Step {
+	w.tried, w.refusal, w.refusedAt, w.progressAt = true, r, v.Now, v.Now
+	w.avoided &^= r.Refused
+	w.splitDelay = 0
+	if w.owed { // turn
+		w.owed = false
+		return Step{Do: Try}
+	}
+	w.retries++
+	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
+		if w.splits++; w.splits == 1 {
+			w.splitAt = v.Now
+		}
+		// Rivals need about as long as this attempt did, unless it waited for a node that hangs.
+		attempt := min(max(r.Took, minRoundTrip), v.ClaimWindow)
+		w.splitDelay = min(w.retryDelay(v), minRoundTrip+w.Random(doubled(attempt, w.splits)))
+	}
+	return w.join()
+}
+
+// joined applies the first rule that fits the waiter's place.
+func (w *Waiter) joined(p Place, v View) Step {
+	if p.Ahead < w.ahead {
+		w.progressAt = v.Now
+	}
+	w.ahead = p.Ahead
+	free, split := p.TTL == 0, w.splitDelay > 0
+	lacking := split && free && w.refusal.ByQuorum && !w.refusal.Refused.Has(w.node)
+	switch {
+	case lacking && w.refusedAt-w.splitAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
+		w.avoided |= 1 << w.node
+		return w.join()
+	case split && (free || !w.refusal.ByQuorum): // split
+		return w.sleep(v, w.splitDelay, Try)
+	case !free:
+		w.splits = 0
+	}
+	afterClaim := max(AfterClaim(v.ClaimWindow), min(p.Claim, maxBackoff), v.MinSleep)
+	switch {
+	case v.Now-w.progressAt >= maxBackoff: // recheck
+		return Step{Do: Try}
+	case free && p.Ahead == 0 && p.Claim > 0 && afterClaim < v.UntilDeadline/2: // claim
+		return w.sleep(v, afterClaim, Join)
+	case free && p.Ahead == 0, v.PollOnly && !w.tried: // yield, but leave time for an attempt
+		return w.sleep(v, min(afterClaim, max(v.UntilDeadline/2, minRoundTrip)), Try)
+	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
+		return w.sleep(v, w.retryDelay(v), Try)
+	case p.Ahead == 0: // backoff
+		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
+	}
+	stagger := w.stagger(p, w.retryDelay(v)) // recheck
+	if v.Contended || free {                 // The lock is changing hands, so this reply is soon out of date.
+		stagger = min(stagger, ContendedFor+w.Random(ContendedFor))
+	}
+	expiry := w.untilExpiry(p, v) + w.stagger(p, expiryStep)
+	return w.sleep(v, max(min(w.backoff(v)+stagger, expiry), v.MinSleep), Join)
+}
+
+// withoutQueue returns the sleep of a waiter that has no place.
+func (w *Waiter) withoutQueue(v View) Step {
+	switch {
+	case !w.tried: // yield
+		return w.sleep(v, min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), Try)
+	case w.splitDelay > 0: // split
+		return w.sleep(v, w.splitDelay, Try)
+	}
+	return w.sleep(v, w.retryDelay(v), Try) // poll
+}
+
+func (w *Waiter) join() Step { return Step{Do: Join, Quiet: w.splitDelay} }
+
+func (w *Waiter) sleep(v View, d time.Duration, then Action) Step {
+	w.onTimer = then
+	return Step{Do: Sleep, Until: v.Now + min(d, maxSleep)}
+}
+
+func (w *Waiter) retryDelay(v View) time.Duration {
+	return min(max(w.MinDelay+w.Random(w.MaxDelay-w.MinDelay+1), v.MinSleep), maxSleep)
+}
+
+func (w *Waiter) backoff(v View) time.Duration {
+	first := min(max(w.MinDelay, v.MinSleep), maxSleep)
+	return max(first, min(doubled(first, w.retries), maxBackoff))
+}
+
+// untilExpiry returns the time until the key expires at the queue's node or on a quorum.
+func (w *Waiter) untilExpiry(p Place, v View) time.Duration {
+	d := maxSleep
+	if p.TTL > 0 {
+		d = min(d, p.TTL)
+	}
+	// A TTL that has already ended is a reason for an attempt, which is up to the head.
+	if left := w.refusal.TTL - (v.Now - w.refusedAt); w.refusal.TTL > 0 && (left > 0 || p.Ahead == 0) {
+		d = min(d, max(left, 0))
+	}
+	return d + time.Millisecond // Redis rounds TTLs to milliseconds.
+}
+
+// stagger returns how much longer than the head a waiter sleeps. It is random, so that somebody
+// wakes early even if all waiters near the head have died.
+func (w *Waiter) stagger(p Place, perPlace time.Duration) time.Duration {
+	return w.Random(min(time.Duration(min(p.Ahead, 1000))*perPlace, maxStagger) + 1)
+}
