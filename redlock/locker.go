@@ -89,7 +89,8 @@ func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption
 
 // AcquireAll gets the locks on all names at once, as one [Lock], or none of them, waiting as [Locker.Acquire] does.
 // Order and duplicates do not matter, and two callers with overlapping names cannot deadlock: nobody holds some names
-// while waiting for others. It waits until all of them are free at the same moment. At most 128 names.
+// while waiting for others. It waits until all of them are free at the same moment, so it can starve
+// beside steady users of the names. At most 128 names.
 // On a Redis Cluster they need a common hash tag, as in "{account}:1" and "{account}:2".
 //
 // As with Acquire, the lock ends before its TTL is over unless you renew it.

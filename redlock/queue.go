@@ -9,21 +9,12 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/waiting"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// queues is how a lock goes from one process to the next.
-//
-//  1. Who is refused joins the queue of the key, at one node that is the same for all clients.
-//  2. A release there calls (notifies) the first waiter, which comes (makes an attempt). So it costs the same, however
-//     many wait. For a moment the node remembers that somebody is on the way.
-//  3. The client that caused the call checks after that moment. If the key is still free, the node calls
-//     the next.
-//  4. A process that has met others at a lock a moment ago begins with the queue. It is awake, and
-//     would always be faster than the waiter that was called.
-//
-// The queues are hints: only the keys on a quorum say who has the lock, and a waiter that is called must still
-// acquire it. Queues and calls may be lost. So each waiter also tries again by itself, the first of them soonest.
+// queues sends the commands for the queues on the nodes, and remembers which keys are contended.
+// Package waiting explains how the queues are used.
 type queues struct {
 	locker *Locker
 
@@ -45,7 +36,7 @@ func (q *queues) isFull(p *pool.Pool) bool {
 // waiter is the head of a line (see lines), and its place in a queue.
 type waiter struct {
 	number string
-	news   chan news
+	events chan waiting.Event
 	// Where it queues, if key is not empty. Used by the caller only.
 	key     string
 	node    int
@@ -53,23 +44,12 @@ type waiter struct {
 	member  string        // its name there
 	needs   time.Duration // how long it needs to come
 	polls   time.Duration // it tries about so often by itself, if it cannot be called
-	placed  bool          // the node has replied to the last join
-	called  bool          // it was called there since it joined
-}
-
-// news is what happens to a waiter: one of the three, or else a subscription has begun or ended.
-type news struct {
-	called bool           // it is its turn
-	joined bool           // it has a place in the queue
-	failed bool           // it has none
-	place  scripts.Joined // if it has joined
-	node   int            // of the subscription
 }
 
 // notify does not block. What is lost is found out later.
-func (w *waiter) notify(n news) {
+func (w *waiter) notify(e waiting.Event) {
 	select {
-	case w.news <- n:
+	case w.events <- e:
 	default:
 	}
 }
@@ -80,22 +60,16 @@ var refusesWrites = regexp.MustCompile("OOM command|Out of memory|MISCONF|NOREPL
 // fullFor is for how long waiters queue elsewhere after such an error.
 const fullFor = time.Minute
 
-// newWaiter returns a waiter; forget must follow.
+// newWaiter returns a waiter, which listens until [wakeups.forget] is called with its number.
 func (q *queues) newWaiter(polls time.Duration) *waiter {
-	w := &waiter{news: make(chan news, 4), polls: min(polls, contendedFor)}
-	w.number = q.locker.wakeups.listen(func(u wakeup) { w.notify(news{called: u.called, node: u.node}) })
+	w := &waiter{events: make(chan waiting.Event, 4), polls: min(polls, waiting.ContendedFor)}
+	w.number = q.locker.wakeups.listen(func(u wakeup) { w.notify(wakeupEvent(u)) })
 	return w
-}
-
-func (q *queues) forget(w *waiter) {
-	q.leave(w)
-	q.locker.wakeups.forget(w.number)
 }
 
 // join puts the waiter into the queue of a key, or keeps it there. It does not wait for the node, and returns false if we
 // have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is called for so long.
-func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
-	node := q.locker.queueNode(key)
+func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Duration) bool {
 	process, timeout := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.callTimeout(node, key)
 	needs := timeout
 	if process == q.locker.wakeups.mute {
@@ -110,7 +84,7 @@ func (q *queues) join(w *waiter, key string, waited, quiet time.Duration) bool {
 	if w.key == "" {
 		w.member, w.needs = scripts.Waiter(process, w.number, needs), needs
 	}
-	w.key, w.node, w.process, w.placed, w.called = key, node, process, false, false
+	w.key, w.node, w.process = key, node, process
 	q.send(node, scripts.Join(key, w.member, waited, max(quiet, timeout), quiet > 0), key, w)
 	return true
 }
@@ -140,7 +114,7 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 			q.mu.Unlock()
 		}
 		if w != nil {
-			w.notify(news{joined: err == nil, failed: err != nil, place: place})
+			w.notify(joinEvent(place, err))
 		}
 	}
 	q.locker.nodes[node].Route(key).Start(pool.Call{Script: script, To: lateReceiver{deliver}, Node: node, Began: q.locker.now()})
@@ -155,7 +129,7 @@ func (lateReceiver) Late(int) {}
 // follow makes sure that somebody comes after a call: a process that was stopped is called in vain.
 func (q *queues) follow(key string, node int, timeout time.Duration) {
 	q.cancelLook(key) // only the latest call counts
-	look := q.look(key, 1<<node, min(timeout, lostCall)*3/2)
+	look := q.look(key, 1<<node, waiting.AfterClaim(timeout))
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	remember(q.looks, key, look)
@@ -184,13 +158,7 @@ func (q *queues) cancelLook(key string) {
 
 // callTimeout returns how long a waiter that was called may take to come: four usual round trips.
 func (q *queues) callTimeout(node int, key string) time.Duration {
-	limit := 4 * q.locker.nodes[node].Server(key).Stat().RoundTrip // the machine may have slept during one
-	return min(limit, q.locker.config.Node.Timeout, longestPause) + 5*time.Millisecond
-}
-
-// arrivalTimeout returns after how long a called waiter has come, or will not. The node may wait longer than callTimeout.
-func (q *queues) arrivalTimeout(node int, key string) time.Duration {
-	return q.callTimeout(node, key) * 3 / 2
+	return waiting.ClaimWindow(q.locker.nodes[node].Server(key).Stat().RoundTrip, q.locker.config.Node.Timeout)
 }
 
 // releaseCalled notes that a release of ours has called a waiter, who has so long to come.
@@ -202,21 +170,11 @@ func (q *queues) releaseCalled(key string, node int, timeout time.Duration) {
 	remember(q.passed, key, q.locker.now())
 }
 
-// contendedFor is for how long it counts that others wanted a lock.
-const contendedFor = time.Second
-
 // markContended notes that others want the lock on a key.
 func (q *queues) markContended(key string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	remember(q.contended, key, q.locker.now()+contendedFor)
-}
-
-// queueElsewhere reports whether others may queue for a key at a node that does not reply to
-// us. If a release of ours has called somebody within the last second, they queue where we do.
-func (q *queues) queueElsewhere(key string) bool {
-	_, usual := q.locker.queueNodes(key)
-	return q.locker.nodes[usual].Server(key).Stat().State != pool.Up && q.locker.now() >= q.passedAt(key)+contendedFor
+	remember(q.contended, key, q.locker.now()+waiting.ContendedFor)
 }
 
 // passedAt returns when we last learnt that a release of ours had called somebody; long ago, if we know of none.
@@ -226,7 +184,7 @@ func (q *queues) passedAt(key string) time.Duration {
 	if at, known := q.passed[key]; known {
 		return at
 	}
-	return -contendedFor
+	return -waiting.ContendedFor
 }
 
 // remember bounds the memory: to have forgotten something costs a command.
@@ -249,7 +207,7 @@ func (q *queues) isContended(key string) bool {
 // They are chosen by rendezvous hashing: keys are spread over the nodes, and all clients that know the same servers choose
 // alike, by whatever address. We leave out nodes that do not reply in time, refuse writes or cannot call our waiters.
 // Others may well queue at a node that has never replied to us.
-func (l *Locker) queueNodes(key string) (ours, usual int) {
+func (l *Locker) queueNodes(key string, avoided waiting.Nodes) (ours, usual int) {
 	of, most, reached, fallback := hash(key), uint64(0), uint64(0), uint64(0)
 	for i, n := range l.nodes {
 		p := n.Server(key)
@@ -259,7 +217,7 @@ func (l *Locker) queueNodes(key string) (ours, usual int) {
 			server = hash(p.Host())
 		}
 		weight := (of ^ server) * 0x9e3779b97f4a7c15
-		away := stat.State == pool.Suspect || l.queues.isFull(p)
+		away := avoided.Has(i) || stat.State == pool.Suspect || l.queues.isFull(p)
 		if !away && !lost && weight >= reached {
 			ours, reached = i, weight
 		} else if !away && reached == 0 && weight >= fallback { // no node can call us
@@ -276,7 +234,7 @@ func (l *Locker) queueNodes(key string) (ours, usual int) {
 }
 
 func (l *Locker) queueNode(key string) int {
-	ours, _ := l.queueNodes(key)
+	ours, _ := l.queueNodes(key, 0)
 	return ours
 }
 

@@ -849,58 +849,6 @@ func TestLocksOnAMinorityOfTheNodesKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// A client may reach a quorum, but not the node where the others queue.
-func TestWhoIsCutOffFromTheQueueHasItsTurnAndNotMuchMore(t *testing.T) {
-	for _, lockers := range []int{2, 5, 20}[:harness.Size(3, 1)] {
-		t.Run(fmt.Sprint(lockers), func(t *testing.T) { cutOffFromTheQueue(t, lockers) })
-	}
-}
-
-func cutOffFromTheQueue(t *testing.T, lockers int) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 5)
-		distant(c)
-		k := held(t, c)
-		got := wait(t.Context(), newLocker(t, c))
-		time.Sleep(time.Second)
-		node, _ := queued(t, c)
-		release(t, k)
-		release(t, requireGrant(t, got, time.Now(), soon))
-
-		cutOff := redlock.WithDialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			if address == c.Node(node).Addr() {
-				return nil, errTest
-			}
-			return c.Dial(ctx, network, address)
-		})
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-		defer cancel()
-		k = held(t, c) // until everybody waits
-		time.AfterFunc(time.Second, func() { _ = k.Release(ctx) })
-		shares := make([]int, lockers)
-		var wg sync.WaitGroup
-		for i := range lockers {
-			opts := []redlock.Option{}
-			if i == 0 {
-				opts = append(opts, cutOff)
-			}
-			l := newLocker(t, c, opts...)
-			wg.Go(func() {
-				takeTurns(ctx, t, l, func() {
-					shares[i]++
-					time.Sleep(roundTrip)
-				})
-			})
-		}
-		wg.Wait()
-		t.Log(shares)
-		fair := sum(shares) / lockers
-		require.Greater(t, shares[0], fair/20) // it depends on chance when it looks
-		require.Less(t, shares[0], 3*fair)
-		require.Greater(t, slices.Min(shares[1:]), fair/2)
-	})
-}
-
 func TestTheLockStaysInUseWhenTheQueueNodeHangs(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 5)

@@ -50,7 +50,7 @@ func trouble(t *testing.T, c *redlocktest.Cluster, stop <-chan struct{}) {
 			}
 			n.DropReplies(false)
 			n.SetError("")
-			n.SetDelay(time.Millisecond)
+			n.SetDelay(0)
 			n.SetReplyDelay(0)
 		}
 		time.Sleep(rand.N(300 * time.Millisecond))
@@ -62,8 +62,6 @@ func TestTwoNeverHoldALockInsideItsValidity(t *testing.T) {
 		t.Run(fmt.Sprintf("%d nodes", n), func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c := newCluster(t, n)
-				// Without latency, retries that do not pause would keep virtual time from passing.
-				each(c, upTo(n), func(n *redlocktest.Node) { n.SetDelay(time.Millisecond) })
 				stop := make(chan struct{})
 				var wg sync.WaitGroup
 				var held, lost, locks atomic.Int64

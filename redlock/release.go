@@ -9,6 +9,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/waiting"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -71,7 +72,7 @@ func (k *Lock) visitQueuesLocked() {
 		return // it could delete another client's lock with the same token there; or it goes everywhere
 	}
 	for _, key := range k.keys {
-		ours, usual := k.locker.queueNodes(key)
+		ours, usual := k.locker.queueNodes(key, 0)
 		for _, node := range [...]int{ours, usual} {
 			if k.routes[node].Stat().State != pool.Suspect {
 				k.lease.AssumeKeys(1 << node)
@@ -109,7 +110,7 @@ func (k *Lock) callWaitersLocked(r *request) {
 	q := &k.locker.queues
 	timeout := time.Duration(0) // the waiters have so long to come, unless they need longer
 	for _, key := range k.keys {
-		ours, usual := k.locker.queueNodes(key)
+		ours, usual := k.locker.queueNodes(key, 0)
 		r.queueNodes |= 1<<ours | 1<<usual // if they differ, we cannot use the usual node, but others may
 		timeout = max(timeout, q.callTimeout(ours, key))
 		if key == k.waitedFor || q.passedAt(key) >= k.asked { // we may have overtaken the waiter that we had called
@@ -117,10 +118,8 @@ func (k *Lock) callWaitersLocked(r *request) {
 		}
 	}
 	r.queueScript = r.script.CallingNext(0, timeout)
-	held := r.began - k.attempt.began
-	if held > lostCall || held > timeout && (k.waited == 0 || len(k.keys) > 1) { // there may be new waiters
-		r.script = r.queueScript
-	} else if rand.N(8) == 0 { // call only who has waited as long as we had: others would get extra turns
+	if waiting.Sweeps(r.began-k.attempt.began, timeout, rand.N[time.Duration]) {
+		// Waking a waiter that has waited less than the holder did could starve the main queue.
 		r.script = r.script.CallingNext(k.waited, timeout)
 	}
 }

@@ -7,7 +7,7 @@ type Kind int
 
 // The kinds of events.
 const (
-	Began        Kind = iota // the caller wants the lock
+	Yielded      Kind = iota // the caller knows of rivals before its first attempt
 	Refused                  // an attempt has found the lock taken
 	JoinSent                 // the join is on its way to the node in the View
 	JoinUnsent               // the process has no subscription at that node yet
@@ -49,6 +49,9 @@ type Place struct {
 	WokeHead bool          // the join has woken the head
 	Claim    time.Duration // what is left of a claim, or 0 if none is known
 }
+
+// IsTurn reports whether the join has woken the waiter itself.
+func (p Place) IsTurn() bool { return p.WokeHead && p.Ahead == 0 }
 
 // View is what the process knows at the time of an event.
 type View struct {

@@ -26,7 +26,7 @@ type scenario struct {
 }
 
 var kinds = map[string]waiting.Kind{
-	"begin": waiting.Began, "refused": waiting.Refused, "sent": waiting.JoinSent,
+	"yielded": waiting.Yielded, "refused": waiting.Refused, "sent": waiting.JoinSent,
 	"unsent": waiting.JoinUnsent, "joined": waiting.Joined, "failed": waiting.JoinFailed,
 	"woken": waiting.Woken, "resubscribed": waiting.Resubscribed, "timeout": waiting.TimedOut,
 }

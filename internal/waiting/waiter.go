@@ -2,7 +2,8 @@ package waiting
 
 import "time"
 
-// Waiter is the state of one caller. Set the exported fields before the first event.
+// Waiter is the state of one caller. Set the exported fields before the first event, which is
+// Yielded or Refused: a caller that meets nobody needs no policy.
 type Waiter struct {
 	MinDelay, MaxDelay time.Duration // the bounds of the retry delay
 	AlwaysPoll         bool          // the caller wants no backoff
@@ -45,7 +46,7 @@ func (w *Waiter) Handle(e Event, v View) Step {
 func (w *Waiter) next(e Event, v View) Step {
 	w.placed = w.placed || e.Kind == Joined
 	// A wake-up and the reply to a join can both announce the same turn.
-	if turn := e.Kind == Woken || e.Place.WokeHead && e.Place.Ahead == 0; turn && !w.woken {
+	if turn := e.Kind == Woken || e.Place.IsTurn(); turn && !w.woken {
 		w.woken, w.owed, w.retries = true, w.step.Do == Try, 0
 		return Step{Do: Try}
 	}
@@ -53,12 +54,9 @@ func (w *Waiter) next(e Event, v View) Step {
 		return w.step
 	}
 	switch e.Kind {
-	case Began:
+	case Yielded:
 		w.progressAt = v.Now
-		if v.Contended { // yield
-			return w.join()
-		}
-		return Step{Do: Try}
+		return w.join()
 	case Refused:
 		return w.refused(e.Refusal, v)
 	case JoinSent: // rejoin

@@ -1,0 +1,97 @@
+package redlock_test
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// countTurns lets the lockers compete for the time of so many holds, and returns the turns of each.
+func countTurns(t *testing.T, holds int, hold time.Duration, lockers ...*redlock.Locker) []int {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(holds)*hold)
+	defer cancel()
+	turns := make([]int, len(lockers))
+	var wg sync.WaitGroup
+	for i, l := range lockers {
+		wg.Go(func() {
+			takeTurns(ctx, t, l, func() {
+				turns[i]++
+				time.Sleep(hold)
+			})
+		})
+	}
+	wg.Wait()
+	t.Log(turns)
+	return turns
+}
+
+// slowWriter is a connection whose commands arrive late.
+type slowWriter struct{ net.Conn }
+
+func (c slowWriter) Write(p []byte) (int, error) {
+	time.Sleep(150 * roundTrip)
+	return c.Conn.Write(p)
+}
+
+func TestADistantClientTakesTurnsWithNearOnes(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		distant(c)
+		far := coldLocker(t, c, redlock.WithNodeTimeout(time.Second),
+			redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := c.Dial(ctx, network, addr)
+				return slowWriter{conn}, err
+			}))
+		lockers := []*redlock.Locker{far, newLocker(t, c), newLocker(t, c), newLocker(t, c)}
+		countTurns(t, 60, 50*roundTrip, lockers...) // Everybody connects and subscribes.
+		turns := countTurns(t, 300, 50*roundTrip, lockers...)
+		require.GreaterOrEqual(t, turns[0], slices.Max(turns)/3)
+	})
+}
+
+func TestAClientCutOffFromTheQueueNeitherStarvesNorStarvesOthers(t *testing.T) {
+	for _, hold := range []time.Duration{2 * roundTrip, 200 * roundTrip} {
+		for _, healthy := range []int{1, 3} {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				distant(c)
+				var lockers []*redlock.Locker
+				for range healthy {
+					lockers = append(lockers, newLocker(t, c))
+				}
+				queue := c.Node(lockers[0].QueueNode(job)).Addr()
+				cutOff := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if addr == queue {
+						return nil, errTest
+					}
+					return c.Dial(ctx, network, addr)
+				}))
+				holds := max(60, int(2*time.Second/hold))
+				require.Greater(t, slices.Min(countTurns(t, holds, hold, append(lockers, cutOff)...)), 2)
+			})
+		}
+	}
+}
+
+func TestAWaiterFindsAnExpiredLockAfterThoseAheadGaveUp(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const ttl = 3 * time.Second
+		c := newCluster(t, 1)
+		acquired(t, newLocker(t, c), job, redlock.WithTTL(ttl))
+		expiry := time.Now().Add(ttl)
+		for range 30 {
+			wait(t.Context(), coldLocker(t, c), redlock.WithMaxWait(2*time.Second))
+		}
+		time.Sleep(time.Second)
+		requireGrant(t, wait(t.Context(), newLocker(t, c), slowPoll), expiry, time.Second/2)
+	})
+}
