@@ -61,7 +61,7 @@ func (w *Waiter) next(e Event, v View) Step {
 		return w.refused(e.Refusal, v)
 	case JoinSent: // rejoin
 		w.node, w.sent, w.placed, w.woken = v.Node, true, false, false
-		return w.sleep(v, min(v.ClaimWindow+replySlack, v.UntilDeadline/2), Try)
+		return w.sleep(v, w.capToDeadline(v, v.ClaimWindow+replySlack), Try)
 	case JoinUnsent:
 		w.sent = false
 		return w.withoutQueue(v)
@@ -129,10 +129,10 @@ func (w *Waiter) joined(p Place, v View) Step {
 	switch {
 	case v.Now-w.progressAt >= maxBackoff: // recheck
 		return Step{Do: Try}
-	case free && p.Ahead == 0 && p.Claim > 0 && afterClaim < v.UntilDeadline/2: // claim
+	case free && p.Ahead == 0 && p.Claim > 0 && w.capToDeadline(v, afterClaim) == afterClaim: // claim
 		return w.sleep(v, afterClaim, Join)
 	case free && p.Ahead == 0, v.PollOnly && !w.tried: // yield, but leave time for an attempt
-		return w.sleep(v, min(afterClaim, max(v.UntilDeadline/2, minRoundTrip)), Try)
+		return w.sleep(v, w.capToDeadline(v, afterClaim), Try)
 	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
 		return w.sleep(v, w.retryDelay(v), Try)
 	case p.Ahead == 0: // backoff
@@ -162,6 +162,15 @@ func (w *Waiter) join() Step { return Step{Do: Join, Quiet: w.splitDelay} }
 func (w *Waiter) sleep(v View, d time.Duration, then Action) Step {
 	w.onTimer = then
 	return Step{Do: Sleep, Until: v.Now + min(d, maxSleep)}
+}
+
+// capToDeadline shortens a sleep so that there is time for a first attempt. Doing so for later
+// attempts would make them ever more frequent as the deadline approaches.
+func (w *Waiter) capToDeadline(v View, d time.Duration) time.Duration {
+	if w.tried {
+		return d
+	}
+	return min(d, v.UntilDeadline/2)
 }
 
 func (w *Waiter) retryDelay(v View) time.Duration {
