@@ -21,17 +21,17 @@ const maxNames = 128
 // Locker holds locks on a fixed set of nodes. It is safe for concurrent use, and meant to be made once and shared.
 type Locker struct {
 	handle
-	config     *config.Locker
-	nodes      []node.Node
-	cleanup    cleanup
-	lines      lines
-	queues     queues
-	wakeups    *wakeups
-	semaphores semaphores
-	pacer      pacer
-	competing  chan struct{} // has a value for each attempt under way of a caller who waits
-	watched    sync.Map      // the locks that have a timer
-	logPanic   sync.Once     // logs the observer's first panic
+	config      *config.Locker
+	nodes       []node.Node
+	cleanup     cleanup
+	localQueues localQueues
+	queues      queues
+	wakeups     *wakeups
+	semaphores  semaphores
+	pacer       pacer
+	competing   chan struct{} // has a value for each attempt under way of a caller who waits
+	watched     sync.Map      // the locks that have a timer
+	logPanic    sync.Once     // logs the observer's first panic
 
 	jobs    *gate.Gate    // calls of Do; Shutdown closes it
 	ops     *gate.Gate    // what Close ends at once: all but Release and the work in Do

@@ -90,13 +90,13 @@ func configure(opts []Option) (*config.Locker, error) {
 func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l := &Locker{config: c, competing: make(chan struct{}, maxCompeting), pacer: newPacer()}
 	l.jobs, l.ops, l.reports, l.closed = gate.New(), gate.New(), gate.New(), make(chan struct{})
-	l.lines.byKey = make(map[lineKey]*line)
+	l.localQueues.byKey = make(map[localKey]*localQueue)
 	l.cleanup.leftovers = make(map[place]*leftover)
 	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
 	l.wakeups = newWakeups()
 	l.queues = queues{
 		locker: l, full: map[*pool.Pool]time.Duration{},
-		contended: map[string]time.Duration{}, looks: map[string]*time.Timer{}, passed: map[string]time.Duration{},
+		contended: map[string]time.Duration{}, rechecks: map[string]*time.Timer{}, woke: map[string]time.Duration{},
 	}
 	var claims node.Claims
 	for i, reach := range nodes {

@@ -57,7 +57,7 @@ func (l *Locker) hangs(ctx context.Context, key string, silence time.Duration) b
 	}
 	usual := make([]time.Duration, len(l.nodes))
 	for node := range usual {
-		usual[node] = l.queues.callTimeout(node, key)
+		usual[node] = l.queues.claimWindow(node, key)
 	}
 	slices.Sort(usual)
 	return silence > usual[lease.Quorum(len(usual))-1]+hiccup

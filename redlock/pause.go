@@ -40,15 +40,15 @@ func (l *Locker) awaitPause(ctx context.Context, t *target, failed *QuorumError)
 }
 
 // note records what the head has met, for the callers behind it.
-func (l *line) note(last *QuorumError, now time.Duration) {
+func (l *localQueue) note(last *QuorumError, now time.Duration) {
 	if last.is(ErrTaken) {
 		l.takenAt.Store(int64(max(now, 1)))
 	}
 	l.last.Store(last)
 }
 
-// learnFrom notes whether the lock was taken during the call. Only the head of a line sees that itself.
-func (t *target) learnFrom(l *line) {
+// learnFrom notes whether the lock was taken during the call. Only the head of a local queue sees that itself.
+func (t *target) learnFrom(l *localQueue) {
 	t.sawTaken = t.sawTaken || time.Duration(l.takenAt.Load()) >= max(t.asked, 1)
 }
 

@@ -21,8 +21,8 @@ type queues struct {
 	mu        sync.Mutex                   // guards what follows; taken with that of a lock held, never the other way round
 	full      map[*pool.Pool]time.Duration // until when waiters avoid a server that refuses all writes
 	contended map[string]time.Duration     // until when callers who want a key begin with its queue
-	looks     map[string]*time.Timer       // by key, after the latest call (see follow)
-	passed    map[string]time.Duration     // when our release has called somebody
+	rechecks  map[string]*time.Timer       // by key, for the latest wake-up
+	woke      map[string]time.Duration     // when our release last woke a waiter
 }
 
 // isFull reports whether the server has refused writes a short time ago.
@@ -33,7 +33,7 @@ func (q *queues) isFull(p *pool.Pool) bool {
 	return known && q.locker.now() < until
 }
 
-// waiter is the head of a line (see lines), and its place in a queue.
+// waiter is the head of a local queue (see localQueues), and its place in a queue.
 type waiter struct {
 	number string
 	events chan waiting.Event
@@ -68,9 +68,9 @@ func (q *queues) newWaiter(polls time.Duration) *waiter {
 }
 
 // join puts the waiter into the queue of a key, or keeps it there. It does not wait for the node, and returns false if we
-// have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is called for so long.
+// have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is woken for so long.
 func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Duration) bool {
-	process, timeout := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.callTimeout(node, key)
+	process, timeout := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.claimWindow(node, key)
 	needs := timeout
 	if process == q.locker.wakeups.mute {
 		needs = max(needs, w.polls)
@@ -89,10 +89,10 @@ func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Durati
 	return true
 }
 
-// leave takes the waiter out of its queue. If it was called for nothing, the next is called.
+// leave takes the waiter out of its queue. An unused turn goes to the next waiter.
 func (q *queues) leave(w *waiter) {
 	if w.key != "" {
-		q.send(w.node, scripts.Leave(w.key, w.member, q.callTimeout(w.node, w.key)), w.key, nil)
+		q.send(w.node, scripts.Leave(w.key, w.member, q.claimWindow(w.node, w.key)), w.key, nil)
 		w.key = ""
 	}
 }
@@ -103,9 +103,9 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 		place, err := scripts.ParseJoin(r.Reply) // of no reply it makes an error, too
 		switch {
 		case place.Called:
-			q.follow(key, node, place.Coming)
+			q.scheduleRecheck(key, node, place.Coming)
 		case place.Left > 0:
-			q.cancelLook(key)
+			q.cancelRecheck(key)
 		case r.Err != nil && refusesWrites.MatchString(r.Err.Error()):
 			p := q.locker.nodes[node].Server(key)
 			q.mu.Lock()
@@ -126,48 +126,48 @@ type lateReceiver struct{ pool.ReceiverFunc }
 
 func (lateReceiver) Late(int) {}
 
-// follow makes sure that somebody comes after a call: a process that was stopped is called in vain.
-func (q *queues) follow(key string, node int, timeout time.Duration) {
-	q.cancelLook(key) // only the latest call counts
-	look := q.look(key, 1<<node, waiting.AfterClaim(timeout))
+// scheduleRecheck rechecks the queue after a claim, because the woken process may be stopped.
+func (q *queues) scheduleRecheck(key string, node int, timeout time.Duration) {
+	q.cancelRecheck(key) // only the latest wake-up counts
+	recheck := q.recheck(key, 1<<node, waiting.AfterClaim(timeout))
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	remember(q.looks, key, look)
+	remember(q.rechecks, key, recheck)
 }
 
-// look makes nodes call a waiter after a pause, if the key is free and nobody is on the way.
-func (q *queues) look(key string, nodes lease.Set, pause time.Duration) *time.Timer {
+// recheck makes the nodes wake a waiter after a pause, if the key is free and unclaimed.
+func (q *queues) recheck(key string, nodes lease.Set, pause time.Duration) *time.Timer {
 	return time.AfterFunc(pause, func() {
 		if q.locker.ops.Enter() {
 			defer q.locker.ops.Done()
 			for node := range nodes.All {
-				q.send(node, scripts.Look(key, q.callTimeout(node, key)), key, nil)
+				q.send(node, scripts.Look(key, q.claimWindow(node, key)), key, nil)
 			}
 		}
 	})
 }
 
-// cancelLook stops the timer of follow: somebody has come, or was called later.
-func (q *queues) cancelLook(key string) {
+// cancelRecheck stops the scheduled recheck, because its claim has been used or replaced.
+func (q *queues) cancelRecheck(key string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if look := q.looks[key]; look != nil {
-		look.Stop()
+	if recheck := q.rechecks[key]; recheck != nil {
+		recheck.Stop()
 	}
 }
 
-// callTimeout returns how long a waiter that was called may take to come: four usual round trips.
-func (q *queues) callTimeout(node int, key string) time.Duration {
+// claimWindow returns how long a woken waiter may take to reach the node.
+func (q *queues) claimWindow(node int, key string) time.Duration {
 	return waiting.ClaimWindow(q.locker.nodes[node].Server(key).Stat().RoundTrip, q.locker.config.Node.Timeout)
 }
 
-// releaseCalled notes that a release of ours has called a waiter, who has so long to come.
-func (q *queues) releaseCalled(key string, node int, timeout time.Duration) {
+// releaseWoke notes that a release of ours has woken a waiter, whose claim lasts for timeout.
+func (q *queues) releaseWoke(key string, node int, timeout time.Duration) {
 	q.markContended(key)
-	q.follow(key, node, timeout)
+	q.scheduleRecheck(key, node, timeout)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	remember(q.passed, key, q.locker.now())
+	remember(q.woke, key, q.locker.now())
 }
 
 // markContended notes that others want the lock on a key.
@@ -177,11 +177,11 @@ func (q *queues) markContended(key string) {
 	remember(q.contended, key, q.locker.now()+waiting.ContendedFor)
 }
 
-// passedAt returns when we last learnt that a release of ours had called somebody; long ago, if we know of none.
-func (q *queues) passedAt(key string) time.Duration {
+// wokeAt returns when we last learnt that a release of ours had woken a waiter; long ago, if we know of none.
+func (q *queues) wokeAt(key string) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if at, known := q.passed[key]; known {
+	if at, known := q.woke[key]; known {
 		return at
 	}
 	return -waiting.ContendedFor
@@ -205,8 +205,8 @@ func (q *queues) isContended(key string) bool {
 
 // queueNodes returns the nodes where the waiters for a key queue: ours, and the usual one, of clients that reach all nodes.
 // They are chosen by rendezvous hashing: keys are spread over the nodes, and all clients that know the same servers choose
-// alike, by whatever address. We leave out nodes that do not reply in time, refuse writes or cannot call our waiters.
-// Others may well queue at a node that has never replied to us.
+// alike, by whatever address. We leave out nodes that do not reply in time, refuse writes or cannot wake our waiters,
+// and the avoided ones. Others may well queue at a node that has never replied to us.
 func (l *Locker) queueNodes(key string, avoided waiting.Nodes) (ours, usual int) {
 	of, most, reached, fallback := hash(key), uint64(0), uint64(0), uint64(0)
 	for i, n := range l.nodes {

@@ -64,7 +64,7 @@ func (k *Lock) releaseLocked(now time.Duration) {
 	k.deleteLocked(now, k.attempt.began+k.config.MinHold)
 }
 
-// visitQueuesLocked makes the release go to where others queue, so that the next is called, even if none of
+// visitQueuesLocked makes the release go to where others queue, so that the next is woken, even if none of
 // our keys are there. Those who reach all nodes may queue elsewhere than we would.
 func (k *Lock) visitQueuesLocked() {
 	free := func(n lease.Node) bool { return n.Keys == lease.Free }
@@ -94,8 +94,8 @@ func (k *Lock) releaseRequestLocked(now time.Duration, c lease.Command) *request
 	r := k.newRequest("release", now)
 	r.read = readReleased
 	r.script = scripts.Release(k.keys, k.Token(), c.TTL)
-	if !k.attempt.tallyLocked().CannotWin() { // no calls after a defeat: the rivals retry, and a waiter would split the votes again
-		k.callWaitersLocked(r)
+	if !k.attempt.tallyLocked().CannotWin() { // no wake-ups after a defeat: the rivals retry, and a waiter would split the votes again
+		k.wakeWaitersLocked(r)
 	}
 	if k.release == nil {
 		k.release = r
@@ -104,16 +104,16 @@ func (k *Lock) releaseRequestLocked(now time.Duration, c lease.Command) *request
 	return r
 }
 
-// callWaitersLocked makes the release call the first waiter at the node where they queue. A few clients queue elsewhere:
-// they do not reach that node, or have another list of nodes. So some releases call a waiter at every node.
-func (k *Lock) callWaitersLocked(r *request) {
+// wakeWaitersLocked makes the release wake the first waiter at the node where they queue. A few clients queue elsewhere:
+// they do not reach that node, or have another list of nodes. So some releases wake a waiter at every node.
+func (k *Lock) wakeWaitersLocked(r *request) {
 	q := &k.locker.queues
 	timeout := time.Duration(0) // the waiters have so long to come, unless they need longer
 	for _, key := range k.keys {
 		ours, usual := k.locker.queueNodes(key, 0)
 		r.queueNodes |= 1<<ours | 1<<usual // if they differ, we cannot use the usual node, but others may
-		timeout = max(timeout, q.callTimeout(ours, key))
-		if key == k.waitedFor || q.passedAt(key) >= k.asked { // we may have overtaken the waiter that we had called
+		timeout = max(timeout, q.claimWindow(ours, key))
+		if key == k.waitedFor || q.wokeAt(key) >= k.asked { // we may have overtaken the waiter that we had woken
 			q.markContended(key)
 		}
 	}
@@ -128,10 +128,10 @@ func (k *Lock) callWaitersLocked(r *request) {
 func (k *Lock) releaseAnsweredLocked(now time.Duration, r *request, node int, a answer) {
 	for i, key := range k.keys {
 		if slices.Contains(a.called, i) {
-			k.locker.queues.releaseCalled(key, node, a.coming)
+			k.locker.queues.releaseWoke(key, node, a.coming)
 		} else if key == k.waitedFor && r.queueNodes.Has(node) && k.locker.queueNode(key) == node {
 			// Others may queue where they did before a node was replaced.
-			k.locker.queues.look(key, (1<<k.lease.Size-1)&^(1<<node), 0)
+			k.locker.queues.recheck(key, (1<<k.lease.Size-1)&^(1<<node), 0)
 		}
 	}
 	k.locker.cleanup.answered(k, node, now, a.Result)

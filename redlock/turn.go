@@ -56,8 +56,8 @@ func (c *contender) view(ctx context.Context) waiting.View {
 		Now:           l.now(),
 		UntilDeadline: untilDeadline(ctx),
 		Node:          node,
-		ClaimWindow:   l.queues.callTimeout(node, c.wanted),
-		MinSleep:      l.lines.leastPause(),
+		ClaimWindow:   l.queues.claimWindow(node, c.wanted),
+		MinSleep:      l.localQueues.minSleep(),
 		Contended:     l.queues.isContended(c.wanted),
 		PollOnly:      c.waiter.process == l.wakeups.mute,
 	}
@@ -65,11 +65,11 @@ func (c *contender) view(ctx context.Context) waiting.View {
 
 // noteRivals records that others come first, for the errors of callers that give up.
 func (c *contender) noteRivals(name string, place waiting.Place) {
-	c.line.asking.Store(0)
+	c.local.asking.Store(0)
 	c.met = true
 	if c.last == nil && (place.TTL > 0 || place.Ahead > 0) {
 		c.last = c.locker.heldBy(c.target, []string{name}, place.TTL)
-		c.line.note(c.last, c.locker.now())
+		c.local.note(c.last, c.locker.now())
 	}
 }
 

@@ -24,18 +24,18 @@ const maxCompeting = 128
 // Callers of one process queue up for a lock, and the first competes for it. If others hold the lock
 // it waits by the rules of package waiting.
 func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
-	key := lineKey{t.keys[0], t.config.OutageTolerance, bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
+	key := localKey{t.keys[0], t.config.OutageTolerance, bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
 	if len(t.keys) > 1 {
 		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
 	}
-	line, first := l.lines.join(ctx, key, l.ops.Closing.Done())
-	defer t.learnFrom(line)
+	local, first := l.localQueues.join(ctx, key, l.ops.Closing.Done())
+	defer t.learnFrom(local)
 	if !first {
-		return nil, l.gaveUp(ctx, t, line, nil)
+		return nil, l.gaveUp(ctx, t, local, nil)
 	}
-	defer l.lines.leave(key, line)
+	defer l.localQueues.leave(key, local)
 
-	c := contender{target: t, locker: l, line: line}
+	c := contender{target: t, locker: l, local: local}
 	c.policy = waiting.Waiter{
 		MinDelay: t.config.MinDelay, MaxDelay: t.config.MaxDelay,
 		AlwaysPoll: t.config.Compat.SteadyDelay, Random: rand.N[time.Duration],
@@ -53,13 +53,13 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		}
 		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
 		if failed.Ended == nil || failed.quorumReplied() {
-			line.asking.Store(0)
+			local.asking.Store(0)
 		}
 		if failed.Ended != nil {
-			return nil, l.gaveUp(ctx, t, line, failed)
+			return nil, l.gaveUp(ctx, t, local, failed)
 		}
 		c.last = failed
-		line.note(failed, l.now())
+		local.note(failed, l.now())
 		switch {
 		case c.exhausted(), attempt == t.config.MaxAttempts:
 			return nil, failed.clone()
@@ -75,10 +75,10 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 	}
 }
 
-// gaveUp returns the error of a caller in a line whose wait has ended. cut is its own attempt, if
+// gaveUp returns the error of a caller in a local queue whose wait has ended. cut is its own attempt, if
 // that was cut short. The last complete attempt knows more, unless the nodes have hung since.
-func (l *Locker) gaveUp(ctx context.Context, t *target, line *line, cut *QuorumError) error {
-	last, silence := line.last.Load(), line.silence(l.now())
+func (l *Locker) gaveUp(ctx context.Context, t *target, local *localQueue, cut *QuorumError) error {
+	last, silence := local.last.Load(), local.silence(l.now())
 	if (last == nil || last.is(ErrTaken)) && l.hangs(ctx, t.keys[0], silence) {
 		last = cmp.Or(cut, l.nothingSent("acquire", t.names, nil)).asOutage()
 	}
@@ -128,7 +128,7 @@ func (l *Locker) await(ctx context.Context, done <-chan struct{}, timeout <-chan
 
 // yieldToWaiter gives a woken waiter the time to take the lock.
 func (l *Locker) yieldToWaiter(ctx context.Context, key string) {
-	window := l.queues.callTimeout(l.queueNode(key), key)
+	window := l.queues.claimWindow(l.queueNode(key), key)
 	l.await(ctx, nil, time.After(waiting.Yield(window, untilDeadline(ctx))))
 }
 
@@ -154,7 +154,7 @@ func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
 type contender struct {
 	*target
 	locker *Locker
-	line   *line
+	local  *localQueue
 	waiter *waiter // nil until the caller has to wait
 
 	policy   waiting.Waiter
@@ -166,7 +166,7 @@ type contender struct {
 
 // begin waits for the caller's turn if others are known to come first.
 func (c *contender) begin(ctx context.Context) {
-	last := c.line.last.Load()
+	last := c.local.last.Load()
 	ahead := last != nil && last.is(ErrTaken) // the last head has the lock, or has met others
 	contended := slices.IndexFunc(c.keys, c.locker.queues.isContended)
 	if ahead || contended >= 0 {
@@ -178,7 +178,7 @@ func (c *contender) begin(ctx context.Context) {
 func (c *contender) compete(ctx context.Context) (*Lock, error) {
 	l := c.locker
 	if ctx.Err() == nil && !l.isClosed() {
-		c.line.asking.CompareAndSwap(0, int64(max(l.now(), 1)))
+		c.local.asking.CompareAndSwap(0, int64(max(l.now(), 1)))
 		select {
 		case l.competing <- struct{}{}:
 			defer func() { <-l.competing }() // even if an adapter's function panics
@@ -187,17 +187,17 @@ func (c *contender) compete(ctx context.Context) (*Lock, error) {
 		case <-l.ops.Closing.Done():
 		}
 	}
-	return nil, l.gaveUp(ctx, c.target, c.line, nil)
+	return nil, l.gaveUp(ctx, c.target, c.local, nil)
 }
 
 // won notes that the caller has the lock.
 func (c *contender) won(k *Lock) {
 	c.locker.pacer.reachedQuorum()
-	c.line.asking.Store(0)
-	c.line.outage = 0
+	c.local.asking.Store(0)
+	c.local.outage = 0
 	here := c.locker.heldBy(c.target, c.names, c.config.TTL) // for those who give up before the next has asked
 	here.Refused = 0
-	c.line.note(here, c.locker.now())
+	c.local.note(here, c.locker.now())
 	if c.met {
 		k.waited, k.waitedFor = max(k.attempt.began-c.asked, 1), c.wanted
 	}
@@ -230,9 +230,9 @@ func (c *contender) exhausted() bool {
 	now, outage := c.locker.now(), c.last.is(ErrNoQuorum) && c.last.Pause == 0
 	switch {
 	case !outage:
-		c.line.outage = 0
-	case c.line.outage == 0:
-		c.line.outage = now
+		c.local.outage = 0
+	case c.local.outage == 0:
+		c.local.outage = now
 	}
 	return c.last.fatal || outage && c.tolerance(now) <= 0
 }
@@ -240,7 +240,7 @@ func (c *contender) exhausted() bool {
 // tolerance returns for how much longer the caller puts up with an outage. An outage that callers before it have met
 // counts from the moment this caller came: they must not spend their tolerance one after another.
 func (c *contender) tolerance(now time.Duration) time.Duration {
-	return c.config.OutageTolerance - (now - max(c.line.outage, c.asked))
+	return c.config.OutageTolerance - (now - max(c.local.outage, c.asked))
 }
 
 // awaitNodes waits until the caller may retry during an outage, or its tolerance is over. Nodes can

@@ -2,18 +2,18 @@ package redlock
 
 // Lines returns how many queues of waiters there are.
 func (l *Locker) Lines() int {
-	l.lines.mu.Lock()
-	defer l.lines.mu.Unlock()
-	return len(l.lines.byKey)
+	l.localQueues.mu.Lock()
+	defer l.localQueues.mu.Unlock()
+	return len(l.localQueues.byKey)
 }
 
 // Behind returns how many callers are queued, those who contend not counted.
 func (l *Locker) Behind() int {
-	l.lines.mu.Lock()
-	defer l.lines.mu.Unlock()
+	l.localQueues.mu.Lock()
+	defer l.localQueues.mu.Unlock()
 	n := 0
-	for _, line := range l.lines.byKey {
-		n += line.callers - 1
+	for _, local := range l.localQueues.byKey {
+		n += local.callers - 1
 	}
 	return n
 }

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// lines makes the callers in this process that want the same lock compete one after another,
+// localQueues makes the callers in this process that want the same lock compete one after another,
 // in the order in which they came: more would only take votes from each other.
-type lines struct {
+type localQueues struct {
 	mu    sync.Mutex // guards what follows
-	byKey map[lineKey]*line
+	byKey map[localKey]*localQueue
 }
 
-// lineKey says who shares a line. So nobody waits behind a caller who is more patient, or tries much less often.
-type lineKey struct {
+// localKey says who shares a local queue. So nobody waits behind a caller who is more patient, or tries much less often.
+type localKey struct {
 	keys            string
 	outageTolerance time.Duration
 	delay           int // the number of bits of the longest retry delay
 }
 
-// line is the queue of the callers with one lineKey.
-type line struct {
-	callers int           // guarded by the lines' mutex
+// localQueue orders the callers with one localKey.
+type localQueue struct {
+	callers int           // guarded by localQueues.mu
 	head    chan struct{} // has a value while there is a head; the runtime lets senders in by their order
 	outage  time.Duration // used by the head only: since when no attempt has found a quorum; 0: the last one has
 
@@ -37,29 +37,29 @@ type line struct {
 	asking atomic.Int64
 }
 
-// silence returns for how long the line has waited for the nodes.
-func (l *line) silence(now time.Duration) time.Duration {
+// silence returns for how long the local queue has waited for the nodes.
+func (l *localQueue) silence(now time.Duration) time.Duration {
 	if since := l.asking.Load(); since != 0 {
 		return now - time.Duration(since)
 	}
 	return 0
 }
 
-// leastPause is the least that a polling caller usually pauses: 1 ms for each line. So a Locker polls about 1000 times a
+// minSleep is the least that a polling caller usually pauses: 1 ms for each local queue. So a Locker polls about 1000 times a
 // second.
-func (q *lines) leastPause() time.Duration {
+func (q *localQueues) minSleep() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return time.Duration(len(q.byKey)) * time.Millisecond
 }
 
-// join waits until the caller is the head of the line. It returns false if ctx
+// join waits until the caller is the head of the local queue. It returns false if ctx
 // ended or stop was closed first; otherwise the caller must leave.
-func (q *lines) join(ctx context.Context, key lineKey, stop <-chan struct{}) (l *line, first bool) {
+func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct{}) (l *localQueue, first bool) {
 	q.mu.Lock()
 	l = q.byKey[key]
 	if l == nil {
-		l = &line{head: make(chan struct{}, 1)}
+		l = &localQueue{head: make(chan struct{}, 1)}
 		q.byKey[key] = l
 	}
 	l.callers++
@@ -74,13 +74,13 @@ func (q *lines) join(ctx context.Context, key lineKey, stop <-chan struct{}) (l 
 	return l, false
 }
 
-// leave lets the next in line be the head.
-func (q *lines) leave(key lineKey, l *line) {
+// leave lets the next caller be the head.
+func (q *localQueues) leave(key localKey, l *localQueue) {
 	<-l.head
 	q.forget(key, l)
 }
 
-func (q *lines) forget(key lineKey, l *line) {
+func (q *localQueues) forget(key localKey, l *localQueue) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.callers--
