@@ -496,7 +496,7 @@ func TestARoundTripIsThatOfTheNodeAndSoonForgetsABusyMoment(t *testing.T) {
 		delay := time.Millisecond
 		f := serve(t, &fake{
 			load: func(_ int, script string) string {
-				time.Sleep(10 * time.Millisecond)
+				time.Sleep(80 * time.Millisecond / scripts.Count)
 				return bulk(script[:10])
 			},
 			handle: func(_ int, _ net.Conn, args []string) string {
