@@ -46,14 +46,16 @@ func (s *semaphore) survey(ctx context.Context) survey {
 	}
 	apart := func(key string) bool { return slots.Of(key) != slots.Of(keys[0]) }
 	for node, n := range l.nodes {
-		if len(n.Servers()) > 1 && slices.ContainsFunc(keys, apart) {
+		// A server without an identity may be a proxy that sends a script to its first key's shard.
+		anonymous := n.Server(keys[0]).Stat().Identity.Err != nil
+		if anonymous || len(n.Servers()) > 1 && slices.ContainsFunc(keys, apart) {
 			ask(node, 1)
 		} else {
 			ask(node, s.size)
 		}
 	}
 
-	votes, expiry := make([]permitVotes, s.size), time.Duration(scripts.Forever)
+	votes, expiry := make([]permitVotes, s.size), scripts.Forever
 	for {
 		select {
 		case r := <-replies:

@@ -166,7 +166,7 @@ func TestShutdownEndsTheWaitAndHandsThePermitOver(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		time.AfterFunc(2*time.Second, func() { assert.NoError(t, l.Shutdown(context.Background())) })
+		time.AfterFunc(2*time.Second, func() { assert.NoError(t, l.Shutdown(t.Context())) })
 		took := harness.Took(func() { require.NoError(t, semaphore.Do(t.Context(), other, "s", 8, working(0))) })
 		assert.InDelta(t, 2*time.Second, took, float64(10*time.Millisecond))
 	})
@@ -194,8 +194,8 @@ func TestTheLastOfAThousandPermitsIsFoundAndHandedOverOnACluster(t *testing.T) {
 			return false
 		}
 		next := make(chan error, 1)
-		require.NoError(t, semaphore.Do(t.Context(), l, name, permits, func(context.Context, *redlock.Lock) error {
-			go func() { next <- semaphore.Do(t.Context(), l, name, permits, working(0)) }()
+		require.NoError(t, semaphore.Do(t.Context(), l, name, permits, func(ctx context.Context, _ *redlock.Lock) error {
+			go func() { next <- semaphore.Do(context.WithoutCancel(ctx), l, name, permits, working(0)) }()
 			require.Eventually(t, queued, time.Minute, 10*time.Millisecond)
 			return nil
 		}, redlock.WithMaxWait(0)))
