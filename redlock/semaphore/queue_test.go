@@ -166,7 +166,10 @@ func TestShutdownEndsTheWaitAndHandsThePermitOver(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		time.AfterFunc(2*time.Second, func() { assert.NoError(t, l.Shutdown(t.Context())) })
+		all.Go(func() {
+			time.Sleep(2 * time.Second)
+			assert.NoError(t, l.Shutdown(t.Context()))
+		})
 		took := harness.Took(func() { require.NoError(t, semaphore.Do(t.Context(), other, "s", 8, working(0))) })
 		assert.InDelta(t, 2*time.Second, took, float64(10*time.Millisecond))
 	})
