@@ -106,7 +106,7 @@ func (c *candidate) note(err error) {
 	if errors.Is(err, redlock.ErrTaken) || c.locker.Locks.Contended(c.name) {
 		c.competed = true
 	}
-	if permanent(err) {
+	if permanent(err) && (c.refusal == nil || errors.Is(err, redlock.ErrNoQuorum)) { // an interrupted attempt says less
 		c.refusal = err
 	}
 }
