@@ -19,22 +19,26 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 	}
 	w := c.waiter
 	c.wanted = key
+	v := c.view(ctx, c.queueNode())
 	for len(w.events) > 0 { // These arrived during the attempt.
-		c.policy.Handle(<-w.events, c.view(ctx))
+		c.policy.Handle(<-w.events, v)
 	}
-	for v := c.view(ctx); ; {
+	timer := time.NewTimer(math.MaxInt64)
+	defer timer.Stop()
+	for {
 		switch step := c.policy.Handle(e, v); step.Do {
 		case waiting.Try:
 			return
 		case waiting.Join:
-			v, e = c.view(ctx), waiting.Event{Kind: waiting.JoinUnsent}
+			v, e = c.view(ctx, c.queueNode()), waiting.Event{Kind: waiting.JoinUnsent}
 			if l.queues.join(w, key, v.Node, v.Now-c.asked, step.Quiet) { //nolint:contextcheck // the subscription outlives this call
 				e.Kind = waiting.JoinSent
 			}
 		case waiting.Sleep:
+			timer.Reset(step.Until - v.Now)
 			select {
 			case e = <-w.events:
-			case <-time.After(step.Until - v.Now):
+			case <-timer.C:
 				e = waiting.Event{Kind: waiting.TimedOut}
 			case <-ctx.Done():
 				return
@@ -44,14 +48,22 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 			if e.Kind == waiting.Joined && !e.Place.IsTurn() {
 				c.noteRivals(name, e.Place)
 			}
-			v = c.view(ctx)
+			// Choosing a node reads the state of every pool, which would slow down each hand-over.
+			if e.Kind == waiting.JoinFailed || e.Kind == waiting.Resubscribed {
+				v.Node = c.queueNode()
+			}
+			v = c.view(ctx, v.Node)
 		}
 	}
 }
 
-func (c *contender) view(ctx context.Context) waiting.View {
+func (c *contender) queueNode() int {
+	node, _ := c.locker.queueNodes(c.wanted, c.policy.Avoided())
+	return node
+}
+
+func (c *contender) view(ctx context.Context, node int) waiting.View {
 	l := c.locker
-	node, _ := l.queueNodes(c.wanted, c.policy.Avoided())
 	return waiting.View{
 		Now:           l.now(),
 		UntilDeadline: untilDeadline(ctx),
