@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -20,6 +21,7 @@ func (a *Admin) serversOf(ctx context.Context, n node.Node, name string) (found 
 			found = append(found, &server{node: n, pool: p, key: key, locker: a.locker, failed: map[string]error{"slots": err}})
 		}
 	}
+	slices.SortFunc(found, func(a, b *server) int { return strings.Compare(a.pool.Host(), b.pool.Host()) })
 	return found
 }
 
@@ -28,15 +30,31 @@ func (n *server) clustered() bool {
 	return m != nil || n.info["cluster_enabled"] == "1"
 }
 
-// findingsOf merges the findings of a node's servers, so that a cluster appears as one node.
+// findingsOf merges the findings of a node's servers, so that a cluster appears as one node. What
+// holds for all of them is said once.
 func findingsOf(servers []*server) (merged []Finding) {
 	reachable := slices.ContainsFunc(servers, func(n *server) bool { return n.failed["reach"] == nil })
 	if len(servers) == 1 {
 		return servers[0].findings()
 	}
-	for _, n := range servers {
-		for _, f := range n.findings() {
-			f.Seen = "master " + n.pool.Host() + ": " + f.Seen
+	own := make([][]Finding, len(servers))
+	count := make(map[Finding]int)
+	for i, n := range servers {
+		own[i] = n.findings()
+		for _, f := range own[i] {
+			count[f]++
+		}
+	}
+	for i, n := range servers {
+		for _, f := range own[i] {
+			switch {
+			case count[f] < len(servers):
+				f.Seen = "master " + n.pool.Host() + ": " + f.Seen
+			case i == 0:
+				f.Seen = "every master: " + f.Seen
+			default:
+				continue
+			}
 			if f.Kind == FindingUnreachable && reachable {
 				f.Kind, f.Endangers = FindingNoGrants, "availability: the node grants no locks in the slots of this master"
 			}

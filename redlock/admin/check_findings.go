@@ -70,7 +70,8 @@ func (n *server) findings() (found []Finding) {
 			add(LevelInfo, FindingDegraded, "listing", err.Error(), "List and Watch: they cannot see the locks of this node", fixFor(err, unsupported))
 		}
 	}
-	if err := n.failed["slots"]; err != nil && n.clustered() {
+	// Whatever keeps a server from locking may hide its slot map, too, and has its own finding.
+	if err := n.failed["slots"]; err != nil && n.clustered() && n.failed["scripts"] == nil {
 		add(LevelWarning, FindingDegraded, "slots", err.Error(), "List, Watch and Check: they cannot find all masters", "allow +cluster|slots +cluster|nodes +asking")
 	}
 	if off := n.clockOff; off > time.Second+n.roundTrip {

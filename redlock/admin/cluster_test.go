@@ -52,15 +52,28 @@ func TestAdminSeesAllMastersOfARedisCluster(t *testing.T) {
 	do(second, "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
 	report, err := a.Check(ctx)
 	require.NoError(t, err)
-	kinds := make(map[admin.FindingKind]int)
+	kinds, seen := make(map[admin.FindingKind]int), make(map[string]string)
 	for _, f := range report.Findings {
 		kinds[f.Kind]++
 		assert.NotContains(t, f.Fix, "WithFailoverGuard")
+		seen[f.What] = f.Seen
 	}
+	assert.Equal(t, "every master: in a Redis Cluster, without replicas", seen["role"])
+	assert.Contains(t, seen["eviction"], "master "+second.Addr())
 	assert.Equal(t, 1, kinds[admin.FindingReachable], "a cluster is one node")
 	assert.Zero(t, kinds[admin.FindingNoGrants])
 	assert.Equal(t, admin.SurvivalNo, report.Verdict.FullMemory)
 	assert.Equal(t, admin.SurvivalNo, report.Verdict.NodeLoss)
+
+	guarded, err := redlock.New([]string{first.Addr()}, redlock.WithFailoverGuard(time.Minute), redlock.WithNodeTimeout(3*time.Second))
+	require.NoError(t, err)
+	defer guarded.Close()
+	report, err = admin.Of(guarded).Check(ctx)
+	require.NoError(t, err)
+	assert.Contains(t, report.Verdict.Advice, "without WithFailoverGuard")
+	for _, f := range report.Findings {
+		assert.NotEqual(t, "slots", f.What, "the user lacks no right")
+	}
 
 	var listed []string
 	for s, err := range a.List(ctx, "") {
