@@ -241,7 +241,8 @@ func WithDialer(dial pool.DialFunc) Option {
 
 // WithCredentials asks for the user and the password each time a connection to a node
 // opens, for credentials that change: IAM tokens, or secrets that are rotated. They
-// replace those of the addresses. Default: none. See [pool.Config].
+// replace those of the addresses. It also asks every two to four minutes, and sends new ones on
+// the open connection. Default: none. See [pool.Config].
 func WithCredentials(f pool.CredentialsFunc) Option {
 	return config.Func(func(c *config.Locker) {
 		c.RefuseIf(f == nil, "WithCredentials(nil): no function")

@@ -114,13 +114,11 @@ func milliseconds(d time.Duration) int64 { return (d + time.Millisecond - 1).Mil
 // CallingNext returns a [Release] that also calls the first waiter for each of the keys that are free then, if it has
 // waited for so long. The waiter has to come within timeout.
 func (c *Call) CallingNext(waited, timeout time.Duration) *Call {
-	keys := make([]string, c.keys)
-	for i := range keys {
-		keys[i] = c.Args[1+i].(string)
-	}
-	token, rest := c.Args[1+c.keys], c.Args[2+c.keys]
-	calling := newCall(release, withSideKeys(keys, queuePrefix, calledPrefix), token, rest, waited.Microseconds(), milliseconds(timeout))
-	calling.Bare = c
+	// Every release comes here, so this reuses the arguments that are boxed already.
+	keys, tokenAndRest := c.Args[1:1+c.keys], c.Args[1+c.keys:]
+	calling := &Call{Script: release, Key: c.Key, Size: 3 * c.Size, Bare: c, keys: 3 * c.keys}
+	args := appendQueueKeys(append(append(calling.few[:0], calling.keys), keys...), keys)
+	calling.Args = slices.Clip(append(append(args, tokenAndRest...), waited.Microseconds(), milliseconds(timeout)))
 	return calling
 }
 

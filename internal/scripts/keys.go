@@ -41,6 +41,16 @@ func withSideKeys(keys []string, prefixes ...string) []string {
 	return all
 }
 
+// appendQueueKeys appends to the arguments of a script the queues of the keys, and then their claims.
+func appendQueueKeys(args, keys []any) []any {
+	for _, prefix := range [...]string{queuePrefix, calledPrefix} {
+		for _, key := range keys {
+			args = append(args, prefix+key.(string))
+		}
+	}
+	return args
+}
+
 // inSlot returns the name that a side key has on a server that keeps a script within one slot. The
 // tag goes to the end if it can, so that the same ACL patterns match. Other keys keep their names.
 func inSlot(key string) string {
