@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -29,11 +30,14 @@ type semaphore struct {
 	size   int
 	key    string // of the queue
 
+	failing atomic.Bool // the latest attempt found no quorum, and no survey has since
+
 	mu       sync.Mutex    // guards what follows
 	used     map[int]bool  // permits that this process holds or is trying
 	idle     map[int]bool  // permits that nobody wanted when it released them
 	waiting  int           // how many of its callers wait
 	inDemand time.Duration // until when others are taken to be waiting
+	checkAt  time.Duration // when a stalled queue is next worth a survey
 }
 
 func (l *Locker) semaphore(name string, size int) *semaphore {
@@ -85,6 +89,18 @@ func (s *semaphore) hasQueue() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.locker.now() < s.inDemand
+}
+
+// claimCheck reports whether the caller is the one of its process to check on a stalled queue.
+func (s *semaphore) claimCheck() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.locker.now()
+	if now < s.checkAt {
+		return false
+	}
+	s.checkAt = now + maxPermitPause
+	return true
 }
 
 // passOn wakes the first waiter for a permit that is free. It waits for the reply, because the

@@ -18,6 +18,9 @@ type ticket struct {
 	node    int
 	process string
 	member  string // its name in the queue at node; "" if it has not joined
+
+	place   int  // how many wait before it, unless others have moved the queue
+	stalled bool // only its own offers moved the queue between its last two joins
 }
 
 // newTicket returns a ticket that is in no queue yet; discard must follow.
@@ -58,12 +61,14 @@ func (t *ticket) join(ctx context.Context, waited time.Duration) (before int, qu
 		t.node, t.process, t.member = node, process, scripts.PermitWaiter(process, t.number, t.patience(node))
 	}
 	reply, queued := t.ask(ctx, node, scripts.JoinSemaphore(t.key, t.member, waited))
+	t.place, t.stalled = reply.Before, queued && reply.Before >= t.place
 	return reply.Before, queued
 }
 
 // offer hands free permits to the first waiters, and reports whether the queue has taken them.
 func (t *ticket) offer(ctx context.Context, free []int) bool {
 	reply, ok := t.ask(ctx, t.node, scripts.OfferPermits(t.key, t.member, free))
+	t.place -= reply.Woken
 	if reply.Permit != 0 {
 		t.notify(reply.Permit)
 	}

@@ -27,22 +27,25 @@ const (
 //  3. The first waiter surveys the permits after joining, so that it misses no release, and offers
 //     the free ones to the whole queue. Those behind it need not look.
 //  4. Waiters rejoin with backoff, because permits expire and wake-ups get lost. The nth then
-//     surveys with a chance of 1/n, in case those before it are frozen.
+//     surveys with a chance of 1/n, in case those before it are frozen. If the queue has stalled,
+//     one waiter of each process surveys, and repeats its offers for as long as permits stay free.
 //  5. From its second pause on, the first waiter also waits for one permit as for a lock. Older
 //     versions hand over in those queues, and would never leave a permit free.
 //  6. A caller that cannot queue polls, and tries what it finds.
+//  7. When one caller of a process finds no quorum, all look, so that their tolerance begins.
 type applicant struct {
 	*semaphore
 	wish *target // the caller's options, and the last permit
 
-	lock   *Lock
-	permit int           // the number of lock
-	tried  map[int]error // why each permit that was tried is not ours
-	last   *QuorumError  // what was learnt last
-	offers int           // how many it has accepted
-	rounds int           // pauses so far
-	outage time.Duration // since when there has been no quorum, or 0
-	asking time.Duration // since when a quorum's reply has been awaited, or 0
+	lock    *Lock
+	permit  int           // the number of lock
+	tried   map[int]error // why each permit that was tried is not ours
+	last    *QuorumError  // what was learnt last
+	offers  int           // how many it has accepted
+	sawFree bool          // its last turn found free permits
+	rounds  int           // pauses so far
+	outage  time.Duration // since when there has been no quorum, or 0
+	asking  time.Duration // since when a quorum's reply has been awaited, or 0
 }
 
 // acquirePermit implements [node.Permits].
@@ -98,7 +101,7 @@ func (a *applicant) selfWait(ctx context.Context) (err error) {
 
 // withinMaxWait returns nil if the caller has got a permit.
 func (a *applicant) withinMaxWait(ctx context.Context) error {
-	if err := a.selfWait(ctx); err != nil {
+	if err := a.selfWait(ctx); err != nil && a.wish.config.MaxWait != 0 {
 		return err
 	}
 	l, c, bounded := a.locker, a.wish.config, ctx
@@ -144,8 +147,10 @@ func (a *applicant) try(ctx context.Context, permit int) {
 	var failed *QuorumError
 	if err == nil {
 		a.lock = k
+		a.failing.Store(false)
 	} else if errors.As(err, &failed) && failed.Ended == nil {
 		a.last, a.asking = failed, 0
+		a.failing.Store(a.lacksQuorum())
 	}
 	if err == nil || errors.Is(err, ErrTaken) {
 		a.outage = 0
@@ -167,6 +172,7 @@ func (a *applicant) look(ctx context.Context) survey {
 	found := a.survey(ctx)
 	if found.taken || found.free != nil {
 		a.asking = 0
+		a.failing.Store(false)
 		a.noteTaken()
 	} else {
 		a.try(ctx, a.guess())
@@ -233,13 +239,17 @@ func (a *applicant) takeTurn(ctx context.Context, t *ticket) bool {
 	} else {
 		before = rand.N(a.addWaiting(0)) // The callers of a process share the polling.
 	}
-	if before == 0 || (a.rounds > 0 || !queued) && rand.N(before+1) == 0 {
-		found := a.look(ctx)
-		if found.taken {
-			pause = min(pause, found.expiry)
-		} else if found.free != nil && (!queued || !t.offer(ctx, found.free)) {
-			a.tryAny(ctx, found.free)
-		}
+	var found survey
+	if a.mustLook(t, before, queued) {
+		found = a.look(ctx)
+	}
+	switch a.sawFree = found.free != nil; {
+	case found.taken:
+		pause = min(pause, found.expiry)
+	case a.sawFree && queued && t.offer(ctx, found.free):
+		pause = min(pause, 2*a.patience(t.node)) // The woken waiters may never come.
+	default:
+		a.tryAny(ctx, found.free)
 	}
 	if a.over(ctx) || a.lacksQuorum() || len(t.offered) > 0 {
 		return true
@@ -258,6 +268,19 @@ func (a *applicant) takeTurn(ctx context.Context, t *ticket) bool {
 		a.rounds++ // A pause that news has cut short does not count.
 	}
 	return true
+}
+
+// mustLook reports whether a caller with so many waiters before it surveys the permits.
+func (a *applicant) mustLook(t *ticket, before int, queued bool) bool {
+	switch {
+	case before == 0, a.failing.Load():
+		return true
+	case queued && a.rounds == 0:
+		return false
+	case queued && t.stalled && (a.sawFree || a.claimCheck()):
+		return true
+	}
+	return rand.N(before+1) == 0
 }
 
 // awaitAsLock spends a pause in the queue of one permit. News for the ticket ends it.

@@ -1,0 +1,73 @@
+package semaphore_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
+)
+
+func TestAWaiterDoesNotStarveBehindManyFrozenOnes(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		l := harness.NewLocker(t, c)
+		harness.Acquired(t, l, "s/1", redlock.WithTTL(10*time.Second))
+		ended := make(chan error, 1)
+		go func() { ended <- semaphore.Do(t.Context(), l, "s", 1, working(0), redlock.WithMaxWait(40*time.Second)) }()
+		time.Sleep(time.Second)
+
+		pipe, err := c.Dial(t.Context(), "tcp", c.Node(0).Addr())
+		require.NoError(t, err)
+		conn := redis.NewConn(pipe, 0, 0)
+		defer func() { assert.NoError(t, conn.Close()) }()
+		queues, err := redis.Strings(conn.Do("KEYS", "redlock:queue:*s/1..*"))
+		require.NoError(t, err)
+		require.Len(t, queues, 1)
+		waiters, err := redis.Strings(conn.Do("ZRANGE", queues[0], 0, 0))
+		require.NoError(t, err)
+		process, _, _ := strings.Cut(waiters[0], " ")
+		for i := range 50 { // These waiters have a subscription, but ignore their wake-ups.
+			_, err := conn.Do("ZADD", queues[0], i, fmt.Sprintf("%s %d 50", process, 1000+i))
+			require.NoError(t, err)
+		}
+		require.NoError(t, <-ended)
+	})
+}
+
+func TestAllWaitersOfAProcessNoticeAnOutage(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		l := harness.NewLocker(t, c, redlock.WithOutageTolerance(time.Second), redlock.WithRetryDelay(time.Second, time.Second))
+		harness.Acquired(t, l, "s/1", redlock.WithTTL(time.Hour))
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() { assert.ErrorIs(t, semaphore.Do(t.Context(), l, "s", 1, nil), redlock.ErrNoQuorum) })
+		}
+		time.Sleep(time.Second / 2)
+		c.Node(0).Stop()
+		assert.Less(t, harness.Took(all.Wait), 8*time.Second)
+	})
+}
+
+func TestANestedCallThatDoesNotWaitReportsNoDeadline(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		l := harness.NewLocker(t, harness.NewCluster(t, 1))
+		require.NoError(t, semaphore.Do(t.Context(), l, "s", 1, func(ctx context.Context, _ *redlock.Lock) error {
+			err := semaphore.Do(ctx, l, "s", 1, nil, redlock.WithMaxWait(0))
+			require.ErrorIs(t, err, redlock.ErrTaken)
+			require.NotErrorIs(t, err, context.DeadlineExceeded)
+			return nil
+		}))
+	})
+}
