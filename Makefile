@@ -88,6 +88,7 @@ test-all: check-go race-note ## the rest: the race detector, every fault, every 
 	done
 	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) . ./conformance ./endurance ./recipes
 	cd integration && go test -count=1 -p=1 -timeout=20m $(TESTFLAGS) ./failover ./cluster
+	go test -count=1 -timeout=20m $(TESTFLAGS) ./cmd/redlock ./redlock/semaphore
 	go test -timeout=40m ./internal/lease -everything
 	@$(MAKE) --no-print-directory soak HISTORIES=4000
 	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust $(MUTANTFLAGS)'

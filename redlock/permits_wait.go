@@ -303,7 +303,7 @@ func (a *applicant) awaitAsLock(ctx context.Context, t *ticket, pause time.Durat
 		a.setUsed(permit, true)
 		cancel()
 	} else if errors.As(err, &failed) && failed.Outcome != nil && failed.Nodes != nil {
-		a.last = failed
+		a.last, a.tried[permit] = failed, err
 	}
 }
 
