@@ -39,20 +39,18 @@ func emptyScript(key string) []any {
 // conclusion does not last.
 func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 	var suspected, confirmed bool
-	l, err := p.dialAnd(ctx, func(l *link) error {
-		err := l.handshake()
-		suspected = hungUp(err)
+	l, err := p.dialAnd(ctx, func(l *link) (err error) {
+		suspected, err = l.hangsUpAtHandshake()
 		return err
 	})
 	if !suspected {
 		return l, err
 	}
-	l, err = p.dialAnd(ctx, func(l *link) error {
+	l, err = p.dialAnd(ctx, func(l *link) (err error) {
 		if _, err := l.do("EVAL", emptyScript("")...); err != nil && !isReply(err) {
 			return err
 		}
-		err := l.handshake()
-		confirmed = hungUp(err)
+		confirmed, err = l.hangsUpAtHandshake()
 		return err
 	})
 	if !confirmed {
@@ -62,6 +60,14 @@ func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 		l.identity.Err, l.sharded = errKeyless, true
 		return nil
 	})
+}
+
+// hangsUpAtHandshake does the handshake, and reports whether the server hung up without a word. One
+// that has begun to reply knows the commands, and its connection has merely broken.
+func (l *link) hangsUpAtHandshake() (bool, error) {
+	before := l.wire.received()
+	err := l.handshake()
+	return hungUp(err) && l.wire.received() == before, err
 }
 
 // dialAnd dials a link and runs greet on it, until ctx ends.

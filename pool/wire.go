@@ -19,6 +19,7 @@ import (
 type wire struct {
 	net.Conn
 	framing framing
+	read    int           // bytes so far; used by the reader only
 	timed   bool          // a read deadline is set; used by the reader only
 	out     *bufio.Writer // after gather; used by the writer only
 }
@@ -38,6 +39,14 @@ func (w *wire) gather() {
 	}
 }
 
+// received returns how many bytes the server has sent, or 0 without a wire.
+func (w *wire) received() int {
+	if w == nil {
+		return 0
+	}
+	return w.read
+}
+
 func (w *wire) flush() error {
 	if w == nil {
 		return nil
@@ -49,6 +58,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	// First let those run who have their replies: they write, and one system call reads several answers.
 	runtime.Gosched()
 	n, err := w.Conn.Read(p)
+	w.read += n
 	if n > 0 {
 		if bad := w.framing.check(p[:n]); bad != nil {
 			return 0, bad

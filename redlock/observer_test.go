@@ -336,6 +336,7 @@ func TestTheObserverIsToldOfQuarantineAndOfWhatWasCleanedUp(t *testing.T) {
 		synctest.Wait()
 		c.Node(0).Stop()
 		require.NoError(t, k.Release(t.Context()))
+		synctest.Wait() // the release fails on a new connection, too
 		require.NoError(t, c.Node(0).Restart())
 		time.Sleep(5 * time.Second)
 		cleaned := event[redlock.CleanedUp](t, r.take())

@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -136,10 +137,11 @@ func (r rollout) testQueue(t *testing.T) {
 	r.awaitKey(t, r.nodes.Len())
 
 	first.send("wait", t.Name())
-	head := r.awaitQueue(t, 1)[0]
+	head := strings.Fields(r.awaitQueue(t, 1)[0])[0] // its process
+	time.Sleep(time.Second)                          // The order is only as exact as the delays of the joins.
 	second := startPeer(t, r.from, r.nodes)
 	second.send("wait", t.Name())
-	require.Equal(t, head, r.awaitQueue(t, 2)[0], "the later waiter went to the head of the queue")
+	require.Equal(t, head, strings.Fields(r.awaitQueue(t, 2)[0])[0], "the later waiter went to the head of the queue")
 
 	// The queue is only a hint, so an attempt of the second waiter that is in flight could win.
 	second.kill()
