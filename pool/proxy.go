@@ -34,27 +34,29 @@ func emptyScript(key string) []any {
 
 // dialGreeted returns a link that has had as much of the handshake as its server bears.
 //
-// A server that is restarting hangs up, too. So only one that runs a script and then hangs up at the
-// handshake, on one connection, is taken for a proxy. Each link finds that out anew, so that a wrong
-// conclusion does not last.
+// A server that is restarting hangs up, too, and so does a bad network. A link that is wrongly taken
+// for a proxy's has no run id, so that its server could vote twice. So a proxy must run a script and
+// then hang up at the handshake on several connections in a row, or on one if it has done so before.
+// Each link finds that out anew, so that a wrong conclusion does not last.
 func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
-	var suspected, confirmed bool
-	l, err := p.dialAnd(ctx, func(l *link) (err error) {
-		suspected, err = l.hangsUpAtHandshake()
-		return err
-	})
-	if !suspected {
-		return l, err
+	confirmations := 4
+	if errors.Is(p.Stat().Identity.Err, errKeyless) {
+		confirmations = 1
 	}
-	l, err = p.dialAnd(ctx, func(l *link) (err error) {
-		if _, err := l.do("EVAL", emptyScript("")...); err != nil && !isReply(err) {
+	for try := range 1 + confirmations {
+		suspected := false
+		l, err := p.dialAnd(ctx, func(l *link) (err error) {
+			if try > 0 {
+				if _, err := l.do("EVAL", emptyScript("")...); err != nil && !isReply(err) {
+					return err
+				}
+			}
+			suspected, err = l.hangsUpAtHandshake()
 			return err
+		})
+		if !suspected {
+			return l, err
 		}
-		confirmed, err = l.hangsUpAtHandshake()
-		return err
-	})
-	if !confirmed {
-		return l, err
 	}
 	return p.dialAnd(ctx, func(l *link) error {
 		l.identity.Err, l.sharded = errKeyless, true

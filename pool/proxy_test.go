@@ -64,7 +64,7 @@ func TestAShardingProxyLocksOneNameAtATime(t *testing.T) {
 			require.True(t, pool.Permanent(err))
 			r.Listen(func(string, error) {}, func(string) {})
 			time.Sleep(20 * time.Second)
-			require.LessOrEqual(t, f.dials.Load(), int64(3))
+			require.LessOrEqual(t, f.dials.Load(), int64(6))
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestAPlainServerIsNotTakenForAProxy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const denied = "-NOPERM no\r\n"
-		for _, f := range []*fake{hangingUp(t, 1), scriptsOnly(t, denied, denied), scriptsOnly(t, "-ERR unknown command\r\n", ":0\r\n")} {
+		for _, f := range []*fake{hangingUp(t, 1), hangingUp(t, 4), scriptsOnly(t, denied, denied), scriptsOnly(t, "-ERR unknown command\r\n", ":0\r\n")} {
 			f.rig(t).mustCall(t, acquireTwo())
 		}
 	})
