@@ -1,8 +1,8 @@
 package compat_test
 
 import (
+	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -75,17 +75,18 @@ func (r rollout) awaitKey(t *testing.T, n int) {
 	}, patience, 5*time.Millisecond, "the key is not on %d nodes", n)
 }
 
-// awaitQueue waits until one node has n waiters for the test's lock, and returns them in order.
-func (r rollout) awaitQueue(t *testing.T, n int) (waiters []string) {
+// awaitQueue waits for a queue of n waiters, and returns when each arrived, in microseconds. Their
+// names would not identify them: a name changes with each subscription.
+func (r rollout) awaitQueue(t *testing.T, n int) (arrivals []int64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		return slices.ContainsFunc(r.nodes.Nodes(), func(node *nodes.Node) bool {
-			var err error
-			waiters, err = redis.Strings(node.Do("ZRANGE", "redlock:queue:"+t.Name(), 0, -1))
+			waiters, err := redis.Int64Map(node.Do("ZRANGE", "redlock:queue:"+t.Name(), 0, -1, "WITHSCORES"))
+			arrivals = slices.Sorted(maps.Values(waiters))
 			return err == nil && len(waiters) == n
 		})
 	}, patience, 5*time.Millisecond, "no node has a queue of %d", n)
-	return waiters
+	return arrivals
 }
 
 func (r rollout) testExclusion(t *testing.T) {
@@ -131,17 +132,35 @@ func (r rollout) testFencing(t *testing.T) {
 	}
 }
 
+// connect returns when p knows all servers. Before that, it may choose another node for a queue.
+func (r rollout) connect(t *testing.T, p *peer, label string) {
+	t.Helper()
+	name := t.Name() + "/" + label
+	p.must("try", name)
+	for _, node := range r.nodes.Nodes() {
+		require.Eventually(t, func() bool {
+			held, _ := redis.Bool(node.Do("EXISTS", name))
+			return held
+		}, patience, 5*time.Millisecond)
+	}
+}
+
 func (r rollout) testQueue(t *testing.T) {
 	holder, first := r.start(t)
 	holder.must("try", t.Name())
 	r.awaitKey(t, r.nodes.Len())
 
+	r.connect(t, first, "first")
 	first.send("wait", t.Name())
-	head := strings.Fields(r.awaitQueue(t, 1)[0])[0] // its process
-	time.Sleep(time.Second)                          // The order is only as exact as the delays of the joins.
+	head := r.awaitQueue(t, 1)[0]
+	const gap = 2 * time.Second
+	time.Sleep(gap) // The order is only as exact as the delays of the joins.
 	second := startPeer(t, r.from, r.nodes)
+	r.connect(t, second, "second")
 	second.send("wait", t.Name())
-	require.Equal(t, head, strings.Fields(r.awaitQueue(t, 2)[0])[0], "the later waiter went to the head of the queue")
+	arrivals := r.awaitQueue(t, 2)
+	require.Greater(t, arrivals[1], head+gap.Microseconds()/2)
+	require.InDelta(t, head, arrivals[0], float64(gap.Microseconds()/2), "the later waiter went to the head of the queue")
 
 	// The queue is only a hint, so an attempt of the second waiter that is in flight could win.
 	second.kill()
