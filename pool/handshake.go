@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,9 +36,10 @@ const hashSize = 40
 const clusterEnabled = "cluster_enabled:1\r\n"
 
 // handshake loads the scripts and reads the server's identity, in one round trip.
-func (l *link) handshake() error {
+func (l *link) handshake(guard bool) error {
 	var err error
-	for _, script := range scripts.All() {
+	needed := slices.DeleteFunc(slices.Clone(scripts.All()), func(s *scripts.Script) bool { return !s.Needed(guard) })
+	for _, script := range needed {
 		err = cmp.Or(err, l.conn.Send("SCRIPT", "LOAD", script.Source))
 	}
 	err = cmp.Or(err, l.conn.Send("DBSIZE"), l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
@@ -49,7 +51,7 @@ func (l *link) handshake() error {
 		return err
 	}
 	var refused error
-	const sizeReply, infoReply = scripts.Count, scripts.Count + 1
+	sizeReply, infoReply := len(needed), len(needed)+1
 	for i := range infoReply + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
 		if i == infoReply && hasCode(err, "NOPERM") {
@@ -69,7 +71,7 @@ func (l *link) handshake() error {
 		case i == infoReply:
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
 		case err == nil && len(text) == hashSize:
-			l.hashes[i] = text
+			l.hashes[needed[i].Index] = text
 		case err == nil, hasCode(err, "NOPERM"), hasAnyCode(err, unknownCommand):
 			// Without SCRIPT LOAD the source itself is sent, always.
 		default:

@@ -51,7 +51,7 @@ func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 					return err
 				}
 			}
-			suspected, err = l.hangsUpAtHandshake()
+			suspected, err = p.hangsUpAtHandshake(l)
 			return err
 		})
 		if !suspected {
@@ -66,9 +66,9 @@ func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 
 // hangsUpAtHandshake does the handshake, and reports whether the server hung up without a word. One
 // that has begun to reply knows the commands, and its connection has merely broken.
-func (l *link) hangsUpAtHandshake() (bool, error) {
+func (p *Pool) hangsUpAtHandshake(l *link) (bool, error) {
 	before := l.wire.received()
-	err := l.handshake()
+	err := l.handshake(p.config.FailoverGuard > 0)
 	return hungUp(err) && l.wire.received() == before, err
 }
 

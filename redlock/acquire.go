@@ -25,7 +25,7 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, error)
 	err = k.conclude(ctx, k.whyNotAcquired)
 	if len(l.config.Observers) > 0 {
 		k.mu.Lock()
-		e := Attempted{Names: k.names, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: err}
+		e := Attempted{Names: k.names, Shared: k.config.Shared, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: err}
 		k.mu.Unlock()
 		l.notify(k.caller, e) //nolint:contextcheck // ctx also ends with WithMaxWait
 	}
@@ -47,6 +47,9 @@ func (l *Locker) drawToken(t *target) (string, error) {
 func checkToken(chosen string) error {
 	if chosen == "" || len(chosen) > token.Longest {
 		return config.Errorf("token of %d bytes: want 1 to %d", len(chosen), token.Longest)
+	}
+	if scripts.IsShared(chosen) {
+		return config.Errorf("the marker of a shared lock is no token")
 	}
 	return nil
 }
@@ -139,6 +142,7 @@ func (e *QuorumError) describeHolders(refusals []scripts.Acquired, pending int) 
 		return
 	}
 	for _, refusal := range refusals {
+		e.Readers, e.WriterWaits = e.Readers || refusal.Shared, e.WriterWaits || refusal.Barred
 		for _, name := range refusal.Held {
 			e.Held = append(e.Held, e.Names[name])
 		}
@@ -184,7 +188,7 @@ func (e *QuorumError) describeHolders(refusals []scripts.Acquired, pending int) 
 // So does a key that the previous holder adds, during the new holder's minimum hold, on a node that
 // lacked it.
 func (l *Locker) Resume(ctx context.Context, names []string, token string, opts ...LockOption) (*Lock, error) {
-	t, err := l.begin(ctx, "renew", slices.Clone(names), opts)
+	t, err := l.begin(ctx, "renew", slices.Clone(names), append(slices.Clip(opts), config.Exclusive("a resumed lock")))
 	if err != nil {
 		return nil, err
 	}

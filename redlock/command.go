@@ -12,11 +12,12 @@ import (
 // answer is a reply as the lease needs it, and what else it says.
 type answer struct {
 	lease.Reply
-	refusal scripts.Acquired // of an acquisition: who holds the keys, and for how long
-	called  []int            // of a release: positions of the keys for which a waiter was called
-	coming  time.Duration    // by then it has come
-	stale   bool             // see [pool.Result]
-	err     error            // why the node did not do what it was asked to
+	refusal  scripts.Acquired // of an acquisition: who holds the keys, and for how long
+	called   []int            // of a release: positions of the keys for which a waiter was called
+	coming   time.Duration    // by then it has come
+	deferred bool             // of a reader's release: it has succeeded for the caller, but the cleanup must repeat it
+	stale    bool             // see [pool.Result]
+	err      error            // why the node did not do what it was asked to
 }
 
 func (a answer) vote() Vote {
@@ -32,37 +33,57 @@ func (a answer) vote() Vote {
 	}
 }
 
+// replyReader reads the reply to a script for so many keys.
+type replyReader func(reply any, keys int) answer
+
 // requestLocked returns the request that a command of the lease belongs to, with the script that does what it says.
 func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
-	r := k.attempt
+	var r *request
 	switch c.Op {
-	case lease.Acquire:
-		acquire := scripts.Acquire
-		if k.config.Compat.DrawToken != nil { // somebody else may have the same token, and must not be granted what they hold
-			acquire = scripts.AcquireNew
-		}
-		r.script, r.read = acquire(k.keys, k.Token(), c.TTL, k.counters(0)), readAcquired
-	case lease.Resume:
-		r.script, r.read = scripts.Renew(k.keys, k.Token(), c.TTL, scripts.Fencing{}), readRenewed
-		if k.config.Fencing {
-			r.script, r.read = scripts.AcquireAgain(k.keys, k.Token(), c.TTL, k.counters(0)), readResumed
-		}
+	case lease.Acquire, lease.Resume:
+		r = k.attempt
 	case lease.Renew:
 		r = k.renewal
-		r.script, r.read = scripts.Renew(k.keys, k.Token(), c.TTL, k.counters(0)), readRenewed
 	case lease.Confirm:
 		r = k.newRequest("confirm", now)
 		r.presume(c.To, ballot{vote: VoteGranted}) // by returning the number
-		r.script, r.read = scripts.Confirm(k.keys, k.Token(), k.counters(c.Number)), readConfirmed
 		k.confirm = r
 	case lease.Refill:
 		r = k.newRequest("refill", now)
-		r.script, r.read = scripts.Refill(k.keys, k.Token(), c.TTL, k.counters(c.Number)), readAcquired
 	case lease.Release:
 		r = k.releaseRequestLocked(now, c)
 	}
 	r.command = c
+	if k.config.Shared {
+		r.script, r.read = k.readerScript(c)
+	} else {
+		r.script, r.read = k.writerScript(c)
+	}
+	// No wake-ups follow a defeat: the rivals retry, and a waiter would split the votes again.
+	if c.Op == lease.Release && !k.attempt.tallyLocked().CannotWin() {
+		k.wakeWaitersLocked(r)
+	}
 	return r
+}
+
+// writerScript returns the script for a command of an ordinary lock, and how to read its reply.
+func (k *Lock) writerScript(c lease.Command) (*scripts.Call, replyReader) {
+	keys, token, counters := k.keys, k.Token(), k.counters(c.Number)
+	switch {
+	case c.Op == lease.Acquire && k.config.Compat.DrawToken != nil: // the holder may have the same token
+		return scripts.AcquireNew(keys, token, c.TTL, counters), readAcquired
+	case c.Op == lease.Acquire:
+		return scripts.Acquire(keys, token, c.TTL, counters), readAcquired
+	case c.Op == lease.Resume && k.config.Fencing:
+		return scripts.AcquireAgain(keys, token, c.TTL, counters), readResumed
+	case c.Op == lease.Resume, c.Op == lease.Renew:
+		return scripts.Renew(keys, token, c.TTL, counters), readRenewed
+	case c.Op == lease.Confirm:
+		return scripts.Confirm(keys, token, counters), readConfirmed
+	case c.Op == lease.Refill:
+		return scripts.Refill(keys, token, c.TTL, counters), readAcquired
+	}
+	return scripts.Release(keys, token, c.TTL), readReleased
 }
 
 // translate returns what the lease, and people, need to know of a result.
@@ -135,6 +156,9 @@ func readReleased(reply any, keys int) answer {
 	released, err := scripts.ParseRelease(reply, keys)
 	if err != nil {
 		return failed(err)
+	}
+	if released.Deferred {
+		return answer{Reply: lease.Reply{Result: lease.Failed}, deferred: true}
 	}
 	a := answer{Reply: lease.Reply{Result: lease.Done}, called: released.Called, coming: released.Coming}
 	if released.Deleted < keys {

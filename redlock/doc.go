@@ -45,6 +45,7 @@
 //   - [WithMaxHold], unlimited: how long a lock can be held before it counts as lost
 //   - [WithAutoRenew], on in Do, otherwise off: renew in the background
 //   - [WithFencing], off: give each holder a larger number than the one before
+//   - [WithShared], off: hold the lock together with other readers; not for New
 //   - [WithOutageTolerance], 5 s: how long to keep trying while too few nodes reply
 //   - [WithMaxAttempts], no limit: how many attempts to make
 //   - [WithRetryDelay], 50 to 250 ms: how often to try if the holder notifies nobody
@@ -91,8 +92,9 @@
 //  3. All clients have the same list of nodes and the same key prefix. To change the
 //     list, follow https://github.com/redquorum/go-redlock/blob/main/docs/migrating-nodes.md.
 //
-// Then no two locks on one name are within their validity at the same time. The network may lose, delay and reorder
-// messages. Any number of nodes and clients may stop, hang or come back at any time.
+// Then no two locks on one name are within their validity at the same time, unless both are shared.
+// The network may lose, delay and reorder messages.
+// Any number of nodes and clients may stop, hang or come back at any time.
 //
 // # What the caller must do
 //

@@ -63,6 +63,10 @@ type QuorumError struct {
 	Owner string
 	TTL   time.Duration
 
+	// Readers says that a node refused because readers hold the lock ([WithShared]). WriterWaits says
+	// that one refused a reader because a writer is waiting.
+	Readers, WriterWaits bool
+
 	// Pause is for how much longer [WithFailoverGuard] kept a quorum from granting locks at the time
 	// of the attempt. It is 0 if the guard was not what prevented a quorum.
 	Pause time.Duration
@@ -100,6 +104,12 @@ func (e *QuorumError) Error() string {
 	}
 	if e.Owner != "" {
 		fmt.Fprintf(&b, ": owner %q", e.Owner)
+	}
+	if e.Readers {
+		b.WriteString(": shared by readers")
+	}
+	if e.WriterWaits {
+		b.WriteString(": a writer is waiting for it")
 	}
 	if e.TTL == scripts.Forever {
 		b.WriteString(": the key never ends")

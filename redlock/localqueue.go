@@ -18,7 +18,8 @@ type localQueues struct {
 type localKey struct {
 	keys            string
 	outageTolerance time.Duration
-	delay           int // the number of bits of the longest retry delay
+	delay           int     // the number of bits of the longest retry delay
+	reader          *target // gives each reader a queue of its own, since readers take no votes from each other
 }
 
 // localQueue orders the callers with one localKey.

@@ -222,7 +222,7 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 	if loss, lost := why.(*lossError); lost { //nolint:errorlint // it is one of ours, and errors.As allocates
 		k.out.lost = why
 		loss.held = now - k.attempt.began
-		k.observeLocked(Lost{Names: k.names, Reason: loss.kind, Held: loss.held, Err: why})
+		k.observeLocked(Lost{Names: k.names, Shared: k.config.Shared, Reason: loss.kind, Held: loss.held, Err: why})
 	}
 }
 

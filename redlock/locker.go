@@ -112,6 +112,7 @@ type target struct {
 	asked  time.Duration   // when the method was called
 
 	sawTaken bool // the caller, or one ahead of it in its line, has found the lock taken
+	hasTurn  bool // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wait bool) (*Lock, error) {
@@ -189,6 +190,9 @@ func (l *Locker) target(ctx context.Context, names []string, opts []LockOption) 
 	t.names = slices.Compact(names)
 	if n := len(t.names); n == 0 || n > maxNames {
 		return nil, config.Errorf("%d names: want 1 to %d", n, maxNames)
+	}
+	if t.config.Shared && len(t.names) > 1 {
+		return nil, config.Errorf("WithShared(true): a lock on %d names cannot be shared", len(t.names))
 	}
 	t.keys = t.names
 	if l.config.KeyPrefix != "" {

@@ -26,10 +26,11 @@ type Event any
 
 // Attempted is one attempt to acquire, at its end.
 type Attempted struct {
-	Names []string      // of the lock, sorted
-	Took  time.Duration // from the reading of the clock to the outcome
-	Votes []NodeError   // one for each node
-	Err   error         // nil if the attempt won, and a [QuorumError] otherwise
+	Names  []string      // of the lock, sorted
+	Took   time.Duration // from the reading of the clock to the outcome
+	Votes  []NodeError   // one for each node
+	Err    error         // nil if the attempt won, and a [QuorumError] otherwise
+	Shared bool          // the lock is a reader's
 }
 
 // AcquireDone is the end of a call that acquires or resumes a lock, with or without success. There is none for a call
@@ -40,6 +41,7 @@ type AcquireDone struct {
 	Validity     time.Duration // what the lock has left
 	FencingToken uint64        // 0 without [WithFencing]
 	Err          error         // what the method returns; nil if the caller has the lock
+	Shared       bool          // the lock is a reader's
 }
 
 // RenewDone is a renewal, at its end, of a lock that has not been released.
@@ -49,6 +51,7 @@ type RenewDone struct {
 	Validity time.Duration // what the lock has left
 	Votes    []NodeError
 	Err      error // nil if a quorum renewed
+	Shared   bool  // the lock is a reader's
 }
 
 // LossReason says how a lock was lost.
@@ -72,6 +75,7 @@ type Lost struct {
 	Reason LossReason
 	Held   time.Duration // from the acquisition to its end
 	Err    error         // what the lock's Err returns, or Release if that found the loss
+	Shared bool          // the lock is a reader's
 }
 
 // ReleaseDone is the first Release of a lock, once its result is certain. That may
@@ -83,6 +87,7 @@ type ReleaseDone struct {
 	Took     time.Duration
 	Votes    []NodeError
 	Err      error // what Release returns
+	Shared   bool  // the lock is a reader's
 }
 
 // CleanedUp says that the clean-up of a lock has ended on a node where its release did not succeed at once.
@@ -143,7 +148,7 @@ func (l *Locker) observe(ctx context.Context, observe func(context.Context, any)
 // lock that was handed out are its renewals, its loss and its release reported.
 func (l *Locker) handOut(k *Lock, t *target, err error) (*Lock, error) {
 	if len(l.config.Observers) > 0 {
-		e := AcquireDone{Names: t.names, Waited: l.now() - t.asked, Err: err}
+		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}
 		var lost *lossError // already: the process was paused
 		if err == nil {
 			k.step(func(now time.Duration) {
@@ -154,7 +159,7 @@ func (l *Locker) handOut(k *Lock, t *target, err error) (*Lock, error) {
 		}
 		l.notify(t.caller, e)
 		if lost != nil {
-			l.notify(t.caller, Lost{Names: k.names, Reason: lost.kind, Held: lost.held, Err: lost})
+			l.notify(t.caller, Lost{Names: k.names, Shared: k.config.Shared, Reason: lost.kind, Held: lost.held, Err: lost})
 		}
 	}
 	if err != nil {

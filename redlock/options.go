@@ -15,7 +15,7 @@ import (
 // Option is what [New] and [NewWithPools] take.
 type Option interface{ config.Option }
 
-// LockOption is what the acquiring methods take. Each may also be given to
+// LockOption is what the acquiring methods take. Each but [WithShared] may also be given to
 // [New], where it becomes the default of every lock.
 type LockOption interface {
 	Option
@@ -148,6 +148,18 @@ func WithMinHold(d time.Duration) LockOption {
 // [WithRestartGuard], numbers also grow after a restart has lost the counters, if the clocks of the
 // nodes agree to within half the guard minus one second.
 func WithFencing(on bool) LockOption { return config.LockFunc(func(c *config.Lock) { c.Fencing = on }) }
+
+// WithShared makes the lock a reader's. Any number of readers can hold a name at once. An ordinary lock
+// on that name is the writer, and excludes them all. Default off. Each reader has its own token and
+// TTL, and is renewed, lost and released like any lock.
+//
+// As with [sync.RWMutex], a writer that waits for this one name keeps new readers out, and waiting
+// readers enter together. So a reader must not wait for the same name again, in either mode: there
+// is no upgrade or downgrade.
+//
+// It is refused with ErrConfig together with [WithFencing], [WithMinHold] or several names, and by
+// [New], [Locker.Resume], and packages leader and semaphore.
+func WithShared(on bool) LockOption { return config.LockFunc(func(c *config.Lock) { c.Shared = on }) }
 
 // WithNodeTimeout sets how long to wait for the reply of one node to one command. Default 500 ms. It must be
 // positive, and 366 days at most. It should be well below the TTL and well above the round trip to the nodes.

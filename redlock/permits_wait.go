@@ -50,7 +50,7 @@ type applicant struct {
 
 // acquirePermit implements [node.Permits].
 func (l *Locker) acquirePermit(ctx context.Context, name string, size int, opts []LockOption) (*Lock, func(), error) {
-	wish, err := l.begin(ctx, "acquire", []string{scripts.Permit(name, size)}, append(slices.Clip(opts), WithMinHold(0)))
+	wish, err := l.begin(ctx, "acquire", []string{scripts.Permit(name, size)}, append(slices.Clip(opts), WithMinHold(0), config.Exclusive("a permit")))
 	if err != nil {
 		return nil, nil, err
 	}

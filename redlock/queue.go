@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/waiting"
@@ -36,6 +37,7 @@ func (q *queues) isFull(p *pool.Pool) bool {
 // waiter is the head of a local queue (see localQueues), and its place in a queue.
 type waiter struct {
 	number string
+	suffix string // follows the number in a queue
 	events chan waiting.Event
 	// Where it queues, if key is not empty. Used by the caller only.
 	key     string
@@ -61,8 +63,11 @@ var refusesWrites = regexp.MustCompile("OOM command|Out of memory|MISCONF|NOREPL
 const fullFor = time.Minute
 
 // newWaiter returns a waiter, which listens until [wakeups.forget] is called with its number.
-func (q *queues) newWaiter(polls time.Duration) *waiter {
-	w := &waiter{events: make(chan waiting.Event, 4), polls: min(polls, waiting.ContendedFor)}
+func (q *queues) newWaiter(c *config.Lock) *waiter {
+	w := &waiter{events: make(chan waiting.Event, 4), polls: min(c.MaxDelay, waiting.ContendedFor)}
+	if c.Shared {
+		w.suffix = scripts.ReaderSuffix
+	}
 	w.number = q.locker.wakeups.listen(func(u wakeup) { w.notify(wakeupEvent(u)) })
 	return w
 }
@@ -82,7 +87,7 @@ func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Durati
 		return false
 	}
 	if w.key == "" {
-		w.member, w.needs = scripts.Waiter(process, w.number, needs), needs
+		w.member, w.needs = scripts.Waiter(process, w.number+w.suffix, needs), needs
 	}
 	w.key, w.node, w.process = key, node, process
 	q.send(node, scripts.Join(key, w.member, waited, max(quiet, timeout), quiet > 0), key, w)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
-	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/waiting"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -92,11 +91,6 @@ func (k *Lock) deleteLocked(now, keep time.Duration) {
 // that are not asked count as refusals: they have no keys.
 func (k *Lock) releaseRequestLocked(now time.Duration, c lease.Command) *request {
 	r := k.newRequest("release", now)
-	r.read = readReleased
-	r.script = scripts.Release(k.keys, k.Token(), c.TTL)
-	if !k.attempt.tallyLocked().CannotWin() { // no wake-ups after a defeat: the rivals retry, and a waiter would split the votes again
-		k.wakeWaitersLocked(r)
-	}
 	if k.release == nil {
 		k.release = r
 		r.presume(c.To, ballot{vote: VoteRefused, err: errMissing})
@@ -147,12 +141,12 @@ func (k *Lock) settleReleaseLocked(now time.Duration) *request {
 	if errors.Is(r.err, ErrLost) && !errors.Is(k.ended, ErrLost) { // an earlier loss has been reported
 		k.out.lost = r.err
 		if k.observed {
-			k.out.events = append(k.out.events, Lost{Names: k.names, Reason: LossFoundAtRelease, Held: r.began - k.attempt.began, Err: r.err})
+			k.out.events = append(k.out.events, Lost{Names: k.names, Shared: k.config.Shared, Reason: LossFoundAtRelease, Held: r.began - k.attempt.began, Err: r.err})
 		}
 	}
 	if k.observed {
 		k.out.events = append(k.out.events, ReleaseDone{
-			Names: k.names, Held: r.began - k.attempt.began, Validity: k.left, Took: now - r.began, Votes: r.votesLocked(), Err: r.err,
+			Names: k.names, Shared: k.config.Shared, Held: r.began - k.attempt.began, Validity: k.left, Took: now - r.began, Votes: r.votesLocked(), Err: r.err,
 		})
 	}
 	return r

@@ -142,7 +142,7 @@ func (k *Lock) settleRenewalLocked(now time.Duration) *request {
 	}
 	r.settled = true
 	if len(k.locker.config.Observers) > 0 {
-		k.observeLocked(RenewDone{Names: k.names, Took: now - r.began, Validity: k.validityLocked(now), Votes: r.votesLocked(), Err: r.err})
+		k.observeLocked(RenewDone{Names: k.names, Shared: k.config.Shared, Took: now - r.began, Validity: k.validityLocked(now), Votes: r.votesLocked(), Err: r.err})
 	}
 	return r
 }

@@ -16,7 +16,7 @@ type request struct {
 	op      string // as in [NodeError]
 	command lease.Command
 	script  *scripts.Call
-	read    func(reply any, keys int) answer // the reply of the script
+	read    replyReader
 
 	// Of a release that calls waiters: the nodes where they should queue, and the script for these.
 	queueNodes  lease.Set
@@ -108,13 +108,13 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 	if a.stale && a.Result != lease.Done && (r == k.attempt || r == k.confirm) {
 		k.attempt.stale = true
 	}
-	if r.mayHaveDeletedLocked(node, a) {
+	if a.deferred || r.mayHaveDeletedLocked(node, a) {
 		vote, a.err = VoteGranted, nil
 	}
 	if other := k.lease.Other(node, a.Server); other >= 0 {
 		vote, a.err = VoteFailed, errDuplicate
 		if a.Result == lease.Taken && k.config.Compat.DrawToken != nil {
-			a.Result = lease.Failed // the server refuses what it has granted to us (see requestLocked)
+			a.Result = lease.Failed // the server refuses what it has granted to us (see writerScript)
 		}
 		if r.command.Op == lease.Release && k.lease.Nodes[node].Server != 0 {
 			a.Result = lease.Failed // the node's own server may have keys yet

@@ -15,7 +15,7 @@ import (
 func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event) {
 	l, key := c.locker, c.locker.config.KeyPrefix+name
 	if c.waiter == nil {
-		c.waiter = l.queues.newWaiter(c.config.MaxDelay)
+		c.waiter = l.queues.newWaiter(c.config)
 	}
 	w := c.waiter
 	c.wanted = key
@@ -26,7 +26,9 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 	timer := time.NewTimer(math.MaxInt64)
 	defer timer.Stop()
 	for {
-		switch step := c.policy.Handle(e, v); step.Do {
+		step := c.policy.Handle(e, v)
+		c.barReaders()
+		switch step.Do {
 		case waiting.Try:
 			return
 		case waiting.Join:
@@ -36,13 +38,8 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 			}
 		case waiting.Sleep:
 			timer.Reset(step.Until - v.Now)
-			select {
-			case e = <-w.events:
-			case <-timer.C:
-				e = waiting.Event{Kind: waiting.TimedOut}
-			case <-ctx.Done():
-				return
-			case <-l.ops.Closing.Done():
+			var ok bool
+			if e, ok = c.nextEvent(ctx, timer); !ok {
 				return
 			}
 			if e.Kind == waiting.Joined && !e.Place.IsTurn() {
@@ -53,6 +50,28 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 				v.Node = c.queueNode()
 			}
 			v = c.view(ctx, v.Node)
+		}
+	}
+}
+
+// nextEvent sleeps until there is an event for the policy. It returns false if the wait is over.
+func (c *contender) nextEvent(ctx context.Context, timer *time.Timer) (waiting.Event, bool) {
+	var barDue <-chan time.Time
+	if c.bar != nil {
+		barDue = c.bar.C
+	}
+	for {
+		select {
+		case <-barDue:
+			c.renewBar()
+		case e := <-c.waiter.events:
+			return e, true
+		case <-timer.C:
+			return waiting.Event{Kind: waiting.TimedOut}, true
+		case <-ctx.Done():
+			return waiting.Event{}, false
+		case <-c.locker.ops.Closing.Done():
+			return waiting.Event{}, false
 		}
 	}
 }
@@ -81,6 +100,7 @@ func (c *contender) noteRivals(name string, place waiting.Place) {
 	c.met = true
 	if c.last == nil && (place.TTL > 0 || place.Ahead > 0) {
 		c.last = c.locker.heldBy(c.target, []string{name}, place.TTL)
+		c.last.Readers = place.Shared
 		c.local.note(c.last, c.locker.now())
 	}
 }
@@ -93,7 +113,7 @@ func (c *contender) nameToQueueFor() string {
 
 // refusedEvent translates an attempt that has found the lock taken.
 func refusedEvent(e *QuorumError, took time.Duration) waiting.Event {
-	r := waiting.Refusal{ByQuorum: e.Refused >= e.Quorum, Foreign: e.foreignHolder, TTL: e.TTL, Took: took}
+	r := waiting.Refusal{ByQuorum: e.Refused >= e.Quorum, Foreign: e.foreignHolder, Shared: e.Readers, Barred: e.WriterWaits, TTL: e.TTL, Took: took}
 	for node, n := range e.Nodes {
 		switch n.Vote {
 		case VoteGranted:
@@ -113,10 +133,13 @@ func joinEvent(j scripts.Joined, err error) waiting.Event {
 	if err != nil {
 		return waiting.Event{Kind: waiting.JoinFailed}
 	}
-	return waiting.Event{Kind: waiting.Joined, Place: waiting.Place{Ahead: j.Before, TTL: j.Left, WokeHead: j.Called, Claim: j.Coming}}
+	return waiting.Event{Kind: waiting.Joined, Place: waiting.Place{Ahead: j.Before, TTL: j.Left, WokeHead: j.Called, Claim: j.Coming, Shared: j.Shared}}
 }
 
 func wakeupEvent(u wakeup) waiting.Event {
+	if u.admitted {
+		return waiting.Event{Kind: waiting.Admitted}
+	}
 	if u.called {
 		return waiting.Event{Kind: waiting.Woken}
 	}

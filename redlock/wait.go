@@ -24,7 +24,10 @@ const maxCompeting = 128
 // Callers of one process queue up for a lock, and the first competes for it. If others hold the lock
 // it waits by the rules of package waiting.
 func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
-	key := localKey{t.keys[0], t.config.OutageTolerance, bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
+	key := localKey{keys: t.keys[0], outageTolerance: t.config.OutageTolerance, delay: bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
+	if t.config.Shared {
+		key.reader = t
+	}
 	if len(t.keys) > 1 {
 		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
 	}
@@ -38,7 +41,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 	c := contender{target: t, locker: l, local: local}
 	c.policy = waiting.Waiter{
 		MinDelay: t.config.MinDelay, MaxDelay: t.config.MaxDelay,
-		AlwaysPoll: t.config.Compat.SteadyDelay, Random: rand.N[time.Duration],
+		AlwaysPoll: t.config.Compat.SteadyDelay, Random: rand.N[time.Duration], Role: t.role(),
 	}
 	defer c.end()
 	c.begin(ctx)
@@ -134,7 +137,7 @@ func (l *Locker) yieldToWaiter(ctx context.Context, key string) {
 
 // attemptOnce makes a single attempt. If others wait, it lets them pass first.
 func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
-	if i := slices.IndexFunc(t.keys, l.queues.isContended); i >= 0 && !t.config.Compat.SteadyDelay {
+	if i := slices.IndexFunc(t.keys, l.queues.isContended); i >= 0 && !t.config.Compat.SteadyDelay && !t.config.Shared {
 		l.yieldToWaiter(ctx, t.keys[i])
 		if ctx.Err() != nil || l.isClosed() {
 			return nil, l.interrupted(ctx, t, nil)
@@ -155,7 +158,8 @@ type contender struct {
 	*target
 	locker *Locker
 	local  *localQueue
-	waiter *waiter // nil until the caller has to wait
+	waiter *waiter      // nil until the caller has to wait
+	bar    *time.Ticker // nil unless the caller keeps new readers out
 
 	policy   waiting.Waiter
 	acquired bool         // the caller has the lock
@@ -169,7 +173,7 @@ func (c *contender) begin(ctx context.Context) {
 	last := c.local.last.Load()
 	ahead := last != nil && last.is(ErrTaken) // the last head has the lock, or has met others
 	contended := slices.IndexFunc(c.keys, c.locker.queues.isContended)
-	if ahead || contended >= 0 {
+	if (ahead || contended >= 0) && !c.config.Shared {
 		c.awaitTurn(ctx, c.names[max(contended, 0)], waiting.Event{Kind: waiting.Yielded})
 	}
 }
@@ -182,6 +186,7 @@ func (c *contender) compete(ctx context.Context) (*Lock, error) {
 		select {
 		case l.competing <- struct{}{}:
 			defer func() { <-l.competing }() // even if an adapter's function panics
+			c.hasTurn = c.policy.HasTurn()
 			return l.attempt(ctx, c.target)
 		case <-ctx.Done():
 		case <-l.ops.Closing.Done():
@@ -207,6 +212,7 @@ func (c *contender) won(k *Lock) {
 // end leaves the queue, and notes that others want the lock.
 func (c *contender) end() {
 	if c.waiter != nil {
+		c.letReadersIn()
 		if c.policy.MustLeave(c.acquired) {
 			c.locker.queues.leave(c.waiter)
 		}

@@ -32,9 +32,10 @@ type subscription struct {
 type wakeup struct {
 	// called is set if a server has woken this listener. Otherwise a subscription at the node has
 	// begun or ended, so wake-ups and places in queues may have been lost.
-	called bool
-	node   int
-	permit int // the permit of a semaphore that is free, or 0
+	called   bool
+	node     int
+	permit   int  // the permit of a semaphore that is free, or 0
+	admitted bool // the readers in the queue may enter
 }
 
 func newWakeups() *wakeups {
@@ -108,8 +109,8 @@ func (w *wakeups) deliver(node int, message string) {
 	permit, _ := strconv.Atoi(rest) // The listener checks the range.
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if listener := w.listeners[number]; listener != nil {
-		listener(wakeup{called: true, node: node, permit: permit})
+	if listener := w.listeners[strings.TrimSuffix(number, scripts.ReaderSuffix)]; listener != nil {
+		listener(wakeup{called: true, node: node, permit: permit, admitted: rest == scripts.Admitted})
 	}
 }
 

@@ -41,8 +41,10 @@ type Lock struct {
 	MaxHold         time.Duration
 	MinHold         time.Duration
 	Fencing         bool
+	Shared          bool
 	Owner           string
 	Compat          Compat
+	Exclusive       string // see [Exclusive]
 }
 
 // Compat is how the locks of another library differ from ours.

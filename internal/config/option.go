@@ -27,6 +27,9 @@ func (c *Locker) Apply(o Option) { o.apply(c) }
 // Apply applies an option.
 func (c *Lock) Apply(o LockOption) { o.applyLock(c) }
 
+// Exclusive makes a lock refuse to be shared. The error calls it what.
+func Exclusive(what string) LockFunc { return func(c *Lock) { c.Exclusive = what } }
+
 // WithClock sets the clock, for tests. Users do not get it: a clock that stands still would keep a
 // lock valid whose keys have expired.
 func WithClock(source clock.Clock) Func { return func(c *Locker) { c.Clock = source } }

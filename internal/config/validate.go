@@ -42,6 +42,7 @@ func (c *Locker) Validate() error {
 		"WithKeyPrefix(%.20q…): %d bytes leave no room for a name in a key of %d", c.KeyPrefix, len(c.KeyPrefix), scripts.MaxKey)
 	c.RefuseIf(strings.HasPrefix(c.KeyPrefix, scripts.Reserved),
 		"WithKeyPrefix(%.20q): keys that begin with %q are reserved", c.KeyPrefix, scripts.Reserved)
+	c.RefuseIf(c.Lock.Shared, "WithShared(true): give it to each reader; as a default, it would turn every lock into one")
 	n := c.Node
 	c.RefuseIf(n.Timeout <= 0 || n.Timeout > clock.Longest, "WithNodeTimeout(%v): not between 1ns and %v", n.Timeout, clock.Longest)
 	c.RefuseIf(n.RestartGuard < 0 || n.RestartGuard > clock.Longest, "WithRestartGuard(%v): not between 0 and %v", n.RestartGuard, clock.Longest)
@@ -92,6 +93,14 @@ func (c *Lock) Validate() error {
 		return Errorf("WithMinHold(%v): longer than WithMaxHold(%v)", c.MinHold, c.MaxHold)
 	case c.MaxHold > 0 && c.MaxHold <= c.MinValidity:
 		return Errorf("WithMaxHold(%v): not longer than the minimum validity %v", c.MaxHold, c.MinValidity)
+	case c.Shared && c.Exclusive != "":
+		return Errorf("WithShared(true): %s cannot be shared", c.Exclusive)
+	case c.Shared && c.Fencing:
+		return Errorf("WithShared(true): readers have no order, and so no fencing number; use WithFencing(false)")
+	case c.Shared && c.MinHold > 0:
+		return Errorf("WithShared(true): a minimum hold would not keep other readers out; use WithMinHold(0)")
+	case c.Shared && c.Compat.DrawToken != nil:
+		return Errorf("WithShared(true): the lock of another library cannot be shared")
 	}
 	return nil
 }

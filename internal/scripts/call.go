@@ -111,13 +111,17 @@ func Release(keys []string, token string, rest time.Duration) *Call {
 // milliseconds rounds up.
 func milliseconds(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
 
-// CallingNext returns a [Release] that also calls the first waiter for each of the keys that are free then, if it has
+// CallingNext returns a [Release] or [ReleaseShare] that also calls the first waiter for each of the keys that are free then, if it has
 // waited for so long. The waiter has to come within timeout.
 func (c *Call) CallingNext(waited, timeout time.Duration) *Call {
 	// Every release comes here, so this reuses the arguments that are boxed already.
 	keys, tokenAndRest := c.Args[1:1+c.keys], c.Args[1+c.keys:]
-	calling := &Call{Script: release, Key: c.Key, Size: 3 * c.Size, Bare: c, keys: 3 * c.keys}
-	args := appendQueueKeys(append(append(calling.few[:0], calling.keys), keys...), keys)
+	locks := keys
+	if c.Script == unshare {
+		locks = keys[:1]
+	}
+	calling := &Call{Script: c.Script, Key: c.Key, Size: 3 * c.Size, Bare: c, keys: c.keys + 2*len(locks)}
+	args := appendQueueKeys(append(append(calling.few[:0], calling.keys), keys...), locks)
 	calling.Args = slices.Clip(append(append(args, tokenAndRest...), waited.Microseconds(), milliseconds(timeout)))
 	return calling
 }

@@ -18,13 +18,17 @@ func (g Guard) marker() string { return guardPrefix + g.KeyPrefix }
 
 // Protect returns c under the guard. Only a call with an [Effect] changes.
 func (g Guard) Protect(c *Call) *Call {
+	if c == nil || c.Effect == 0 {
+		return c
+	}
 	c = g.lingering(c)
+	c.Bare = g.Protect(c.Bare)
 	if !c.SetsKeys() {
 		return c
 	}
 	keys := c.keys
 	protected := *c
-	protected.Script, protected.keys = guarded, keys+1
+	protected.Script, protected.keys = c.Script.guarded, keys+1
 	protected.Size += len(g.marker()) + 2*argSize
 	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause)})
 	return &protected
@@ -33,14 +37,8 @@ func (g Guard) Protect(c *Call) *Call {
 // lingering adds g.Linger to the TTL that c gives its keys, if it gives one. A key that only
 // lingers cannot be prolonged: an old master may be about to drop its copy.
 func (g Guard) lingering(c *Call) *Call {
-	if c.Effect == 0 {
-		return c
-	}
 	at := c.keys + 2 // behind the keys and the token
 	longer := *c
-	if c.Bare != nil {
-		longer.Bare = g.lingering(c.Bare)
-	}
 	longer.Args = slices.Clone(c.Args)
 	if ttl := c.Args[at].(int64); ttl > 0 {
 		longer.Args[at] = ttl + milliseconds(g.Linger)

@@ -20,6 +20,8 @@ const (
 	counterPrefix = Reserved + "fence:"
 	queuePrefix   = Reserved + "queue:"
 	calledPrefix  = Reserved + "called:"
+	readersPrefix = Reserved + "readers:"
+	writersPrefix = Reserved + "writers:"
 	guardPrefix   = Reserved + "guard:" // followed by the key prefix, since it serves all locks
 )
 

@@ -21,6 +21,8 @@ type Acquired struct {
 	// holder uses another library, which calls no waiter. Only for refused votes.
 	Owner   string
 	Foreign bool
+	// Shared says that readers hold a key, and Barred that a waiting writer keeps new readers out.
+	Shared, Barred bool
 }
 
 // maxFence is where the exact numbers of Lua end. No script returns more. A node that did
@@ -46,12 +48,12 @@ func parseRefusal(reply []any, keys int) (Acquired, error) {
 	}
 	wait, isTTL := parseTTL(reply[0])
 	owner, isLabel := reply[1].([]byte)
-	foreign := reply[1] == nil
+	foreign, shared, barred := reply[1] == nil, reply[1] == int64(1), reply[1] == int64(2)
 	held, isHeld := parsePositions(reply[2:], keys)
-	if !isTTL || !isLabel && !foreign || !isHeld {
+	if !isTTL || !isLabel && !foreign && !shared && !barred || !isHeld {
 		return Acquired{}, unexpected(acquire, reply)
 	}
-	return Acquired{Wait: wait, Owner: string(owner), Foreign: foreign, Held: held}, nil
+	return Acquired{Wait: wait, Owner: string(owner), Foreign: foreign, Shared: shared, Barred: barred, Held: held}, nil
 }
 
 // parsePositions reads positions in KEYS, which begin with 1.
@@ -105,10 +107,15 @@ type Released struct {
 	Deleted int           // how many of the keys held the token
 	Called  []int         // positions of the keys for which a waiter was called
 	Coming  time.Duration // by then all of them have come
+	// Deferred says that a reader is still listed, because the list could not be reached.
+	Deferred bool
 }
 
 // ParseRelease reads the reply to [Release] of keys keys.
 func ParseRelease(reply any, keys int) (Released, error) {
+	if reply == int64(-1) {
+		return Released{Deferred: true}, nil
+	}
 	var released Released
 	count, right := reply, true
 	if r, ok := reply.([]any); ok && len(r) > 2 {

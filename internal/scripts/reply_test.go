@@ -107,6 +107,12 @@ func encodeAcquired(a scripts.Acquired) any {
 		left = -1
 	}
 	reply := []any{left, []byte(a.Owner)}
+	if a.Shared {
+		reply[1] = int64(1)
+	}
+	if a.Barred {
+		reply[1] = int64(2)
+	}
 	if a.Foreign {
 		reply[1] = nil
 	}
@@ -180,6 +186,9 @@ func FuzzParseRelease(f *testing.F) {
 			return
 		}
 		want := []any{int64(released.Deleted)}
+		if released.Deferred {
+			want[0] = int64(-1)
+		}
 		if released.Called != nil {
 			coming := int64(released.Coming / time.Millisecond)
 			if released.Coming == scripts.Forever {
@@ -259,7 +268,7 @@ func TestRepliesAtTheEdges(t *testing.T) {
 		{name: "a position after the last", reply: []any{int64(5), nil, int64(3)}, keys: 2, err: "array of 3"},
 		{name: "a position that is a text", reply: []any{int64(5), nil, []byte("1")}, keys: 2, err: "array of 3"},
 		{name: "a holder with a label", reply: []any{int64(5), []byte("db1:17"), int64(1)}, keys: 1, want: heldBy("db1:17", 5*time.Millisecond, 0)},
-		{name: "a label that is a number", reply: []any{int64(5), int64(1), int64(1)}, keys: 1, err: "array of 3"},
+		{name: "a label that is an unknown number", reply: []any{int64(5), int64(3), int64(1)}, keys: 1, err: "array of 3"},
 		{name: "an empty array", reply: []any{}, keys: 1, err: "array of 0"},
 		{name: "nothing", reply: nil, keys: 1, err: "<nil>"},
 		{name: "a reply to another command", reply: "OK", keys: 1, err: "\"OK\""},

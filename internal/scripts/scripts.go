@@ -1,5 +1,5 @@
 // Package scripts holds the Lua that runs on the nodes, one file per script,
-// and the typed calls and replies around it. (call.lua is a part of others.)
+// and the typed calls and replies around it. Some files are parts of several scripts.
 //
 // Each script is atomic on its node. Those that set or renew keys do so for all or for none. The files
 // below lua/ document their arguments and replies. Only this package encodes and parses them.
@@ -8,6 +8,7 @@ package scripts
 import (
 	"embed"
 	"regexp"
+	"strings"
 )
 
 // A Script is one of the Lua files; [All] returns them.
@@ -15,31 +16,47 @@ type Script struct {
 	Name   string // the base name of its file
 	Source string // the Lua text
 	Index  int    // its position in All
+
+	guarded *Script // what replaces it under the failover guard, if anything does
+	isGuard bool    // it is such a replacement
+}
+
+// Needed reports whether a Locker with or without the failover guard commonly calls the script.
+func (s *Script) Needed(guard bool) bool {
+	if guard {
+		return s.guarded == nil
+	}
+	return !s.isGuard
 }
 
 //go:embed lua
 var files embed.FS
 
 // Count is the number of scripts.
-const Count = 10
+const Count = 15
 
 var (
 	all []*Script
 
-	acquire   = load("acquire")
+	acquire   = load("describe", "acquire")
 	renew     = load("renew")
 	release   = load("call", "release")
 	queue     = load("call", "queue")
 	confirm   = load("confirm")
 	inspect   = load("inspect")
 	guardable = load("guardable")
-	guarded   = load("guard", "acquire").named("guard")
+	guarded   = acquire.underGuard("guard", "guard_acquire")
 	survey    = load("survey")
 	permits   = load("permits")
+	share     = load("describe", "readers", "share")
+	_         = share.underGuard("guard_share", "guard_share")
+	reshare   = load("readers", "reshare")
+	unshare   = load("call", "readers", "unshare")
+	turns     = load("turns")
 )
 
-// comments stay here: each connection loads the scripts.
-var comments = regexp.MustCompile(`(?m)^ *--.*\n`)
+// Comments and indentation stay here: each connection loads the scripts.
+var layout = regexp.MustCompile(`(?m)^ *(--.*)?\n|^ +| -- .*`)
 
 // load makes a script of one or more files. The last one has its name.
 func load(names ...string) *Script {
@@ -49,15 +66,19 @@ func load(names ...string) *Script {
 		if err != nil {
 			panic(err)
 		}
-		s.Name, s.Source = name, s.Source+comments.ReplaceAllString(string(source), "")
+		s.Name, s.Source = name, s.Source+layout.ReplaceAllString(string(source), "")
 	}
+	s.Source = strings.ReplaceAll(s.Source, "SHARED_MARKER", "'"+SharedMarker+"'")
 	all = append(all, s)
 	return s
 }
 
-func (s *Script) named(name string) *Script {
-	s.Name = name
-	return s
+// underGuard makes the script that runs guard.lua, then a file that handles a pause, and then s.
+func (s *Script) underGuard(name, onPause string) *Script {
+	g := load("guard", onPause)
+	g.Name, g.Source, g.isGuard = name, g.Source+s.Source, true
+	s.guarded = g
+	return g
 }
 
 // All returns every script, in the order of their indexes.

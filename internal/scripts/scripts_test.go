@@ -3,8 +3,6 @@ package scripts_test
 import (
 	"fmt"
 	"maps"
-	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -670,18 +668,9 @@ func TestEveryScriptIsListedOnceUnderItsIndex(t *testing.T) {
 	for i, script := range all {
 		assert.Equal(t, i, script.Index)
 		names[script.Name] = true
-
-		file, err := os.ReadFile("lua/" + script.Name + ".lua")
-		require.NoError(t, err)
-		lines := strings.SplitAfter(string(file), "\n")
-		assert.Contains(t, script.Source, lines[len(lines)-2])
 		assert.NotRegexp(t, "(?m)^ *--", script.Source, "each connection loads it")
 	}
 	assert.Len(t, names, scripts.Count)
-
-	files, err := os.ReadDir("lua")
-	require.NoError(t, err)
-	assert.Len(t, files, scripts.Count+1, "the scripts, and call.lua, which is a part of two")
 }
 
 func TestACallSaysWhatItMayDoForItsToken(t *testing.T) {

@@ -34,4 +34,9 @@
 //     not reply. Otherwise one failed node would stop everybody.
 //  11. sweep: Some releases wake a waiter at every node, because clients can disagree on where the
 //     queue is.
+//  12. bar: A writer that has met readers keeps new ones out, at every node, unless they have a
+//     turn. Otherwise overlapping readers would starve it. A writer of several names does not: a
+//     holder of one of them may be about to read another. Readers need not yield, given the bar.
+//  13. admit: A reader that wins after waiting gives a turn to all readers in the queue. One that
+//     finds readers holding the lock retries wherever it stands, because no release will wake it.
 package waiting

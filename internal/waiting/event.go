@@ -16,6 +16,7 @@ const (
 	Woken                    // a wake-up has arrived
 	Resubscribed             // a subscription has begun or ended
 	TimedOut                 // the sleep is over
+	Admitted                 // readers hold the lock, and those in the queue may enter
 )
 
 // Event is the input of [Waiter.Handle].
@@ -38,6 +39,8 @@ type Refusal struct {
 
 	ByQuorum bool          // a quorum has refused
 	Foreign  bool          // the holder uses another library
+	Shared   bool          // readers hold the lock
+	Barred   bool          // a waiting writer keeps new readers out
 	TTL      time.Duration // the time until a quorum is free, or 0 if it is unknown
 	Took     time.Duration
 }
@@ -48,6 +51,7 @@ type Place struct {
 	TTL      time.Duration // what is left of the key's TTL, or 0 if the key is free
 	WokeHead bool          // the join has woken the head
 	Claim    time.Duration // what is left of a claim, or 0 if none is known
+	Shared   bool          // readers hold the key
 }
 
 // IsTurn reports whether the join has woken the waiter itself.

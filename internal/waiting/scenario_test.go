@@ -29,6 +29,7 @@ var kinds = map[string]waiting.Kind{
 	"yielded": waiting.Yielded, "refused": waiting.Refused, "sent": waiting.JoinSent,
 	"unsent": waiting.JoinUnsent, "joined": waiting.Joined, "failed": waiting.JoinFailed,
 	"woken": waiting.Woken, "resubscribed": waiting.Resubscribed, "timeout": waiting.TimedOut,
+	"admitted": waiting.Admitted,
 }
 
 func nodes(set *waiting.Nodes) func(string) error {
@@ -57,6 +58,12 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.DurationVar(&e.Place.TTL, "ttl", 0, "")
 	f.DurationVar(&e.Place.Claim, "claim", 0, "")
 	f.BoolVar(&e.Place.WokeHead, "woke-head", false, "")
+	f.BoolVar(&e.Refusal.Shared, "by-readers", false, "")
+	f.BoolVar(&e.Refusal.Barred, "barred", false, "")
+	f.BoolVar(&e.Place.Shared, "shared", false, "")
+	for name, role := range map[string]waiting.Role{"reader": waiting.Reader, "several": waiting.WriterOfSeveral} {
+		f.BoolFunc(name, "", func(string) error { s.waiter.Role = role; return nil })
+	}
 	f.IntVar(&e.Node, "at", 0, "")
 	held, won, lowest := f.Duration("held", 0, ""), f.Bool("won", false, ""), f.Bool("lowest-draw", false, "")
 	require.NoError(t, f.Parse(words[1:]))
@@ -73,6 +80,12 @@ func (s *scenario) play(t *testing.T, words []string) string {
 		return strconv.FormatBool(s.waiter.MustLeave(*won))
 	case "avoids":
 		return strconv.FormatBool(s.waiter.Avoided().Has(e.Node))
+	case "bars":
+		return strconv.FormatBool(s.waiter.BarsReaders())
+	case "has-turn":
+		return strconv.FormatBool(s.waiter.HasTurn())
+	case "admits":
+		return strconv.FormatBool(s.waiter.AdmitsReaders())
 	case "timeout":
 		v.Now = s.step.Until
 	}

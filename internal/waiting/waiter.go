@@ -8,6 +8,7 @@ type Waiter struct {
 	MinDelay, MaxDelay time.Duration // the bounds of the retry delay
 	AlwaysPoll         bool          // the caller wants no backoff
 	Random             Random
+	Role               Role
 
 	step    Step   // the latest step
 	onTimer Action // what follows the current sleep
@@ -19,6 +20,10 @@ type Waiter struct {
 	owed    bool  // that turn came during an attempt, and is still unused
 	ahead   int   // the number of waiters ahead, as last reported
 	avoided Nodes // the nodes that the holder lacks
+
+	hasTurn    bool // the next attempt uses a turn
+	admitted   bool // that turn came from another reader
+	metReaders bool // readers have held the lock during the wait
 
 	tried      bool          // an attempt has been refused
 	refusal    Refusal       // the latest such attempt
@@ -45,9 +50,12 @@ func (w *Waiter) Handle(e Event, v View) Step {
 
 func (w *Waiter) next(e Event, v View) Step {
 	w.placed = w.placed || e.Kind == Joined
+	w.metReaders = w.metReaders || e.Kind == Admitted || e.Refusal.Shared || e.Place.Shared // bar
+	admitted := e.Kind == Admitted && w.Role == Reader
 	// A wake-up and the reply to a join can both announce the same turn.
-	if turn := e.Kind == Woken || e.Place.IsTurn(); turn && !w.woken {
+	if turn := e.Kind == Woken || admitted || e.Place.IsTurn(); turn && !w.woken {
 		w.woken, w.owed, w.retries = true, w.step.Do == Try, 0
+		w.hasTurn, w.admitted = true, admitted
 		return Step{Do: Try}
 	}
 	if w.step.Do == Try && e.Kind != Refused {
@@ -83,7 +91,7 @@ func (w *Waiter) next(e Event, v View) Step {
 		w.retries++
 		w.splitDelay = 0
 		return w.join()
-	case Woken: // This turn has been used.
+	case Woken, Admitted: // This turn has been used, or is not for a writer.
 	}
 	return w.step
 }
@@ -97,6 +105,7 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 		return Step{Do: Try}
 	}
 	w.retries++
+	w.hasTurn, w.admitted = false, false
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
 		if w.splits++; w.splits == 1 {
 			w.splitAt = v.Now
@@ -135,6 +144,8 @@ func (w *Waiter) joined(p Place, v View) Step {
 		return w.sleep(v, w.capToDeadline(v, afterClaim), Try)
 	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
 		return w.sleep(v, w.retryDelay(v), Try)
+	case p.Shared && w.Role == Reader: // admit
+		return w.besideReaders(p, v)
 	case p.Ahead == 0: // backoff
 		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
 	}

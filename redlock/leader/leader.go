@@ -55,7 +55,9 @@ const (
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	set := node.SetOf(locker)
-	opts = append([]redlock.LockOption{redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64)}, opts...)
+	opts = append([]redlock.LockOption{
+		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64), config.Exclusive("leadership"),
+	}, opts...)
 	c := candidate{locker: set, name: name}
 	for pause := usualPause; ; {
 		var failed error

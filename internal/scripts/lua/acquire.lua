@@ -7,8 +7,8 @@
 --       6 (optional) the ms for which a key outlasts its lock; with less left, it counts as missing
 -- Reply granted: the integer fencing counter, 0 without fencing
 --       refused: an array: the longest remaining TTL of a holder in ms (-1: one
---       never ends), the label of a holder, or nil if one uses another library,
---       which calls no waiter, then the positions in KEYS of the keys that are held
+--       never ends), what describe says of a holder (2: a writer waits, from share),
+--       then the positions in KEYS of the keys that are held
 --
 -- A key that already holds the token counts as free, so a repeated acquire is
 -- granted again. A longer TTL stays: a late acquire must not shorten a renewal.
@@ -35,10 +35,7 @@ for i = 1, n do
     local left = holder and redis.call('PTTL', KEYS[i]) or 0
     if left < 0 then left = math.huge end
     if left > longest then longest = left end
-    if holder and owner then
-      local _, dot = string.find(holder, '^[%w_-]+%.')
-      owner = dot == 23 and #holder <= 151 and string.sub(holder, 24) -- or it is no token of this library
-    end
+    if holder and owner then owner = describe(holder) end
     held[#held + 1] = i
   end
 end

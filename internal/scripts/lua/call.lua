@@ -1,4 +1,4 @@
--- call: how a lock goes to the next waiter. The release and queue scripts begin with this function.
+-- call: how a lock goes to the next waiter. The release, unshare and queue scripts begin with it.
 --
 -- Waiters queue in the sorted set redlock:queue:<key>, by when they came. A waiter is the name of its process, a number,
 -- and how many milliseconds it needs to come, with spaces between. A call is the number, on the channel
@@ -7,6 +7,12 @@
 -- process that is on the way. Empty: others hold the lock on other nodes.
 --
 -- pcall: a user without permission for the queues or the channels still releases.
+
+-- claimant returns the name under which a waiter is on the way. The number of a reader ends in r. A process can have
+-- many readers in one queue, so each has a name of its own.
+local function claimant(waiter)
+  return string.match(waiter, '^%S+ %d+r') or string.match(waiter, '^%S+')
+end
 
 -- call_next calls the first waiter for a key, if it has waited for age microseconds. It returns how many milliseconds
 -- that one has to come: timeout, or more if it needs more. 0: nobody comes.
@@ -37,7 +43,7 @@ local function call_next(queue, called, age, timeout)
       receivers = redis.pcall('PUBSUB', 'NUMSUB', 'redlock:call:' .. (process or ''))[2] or receivers
     end
     if mute or receivers > 0 then
-      redis.pcall('SET', called, process, 'PX', time)
+      redis.pcall('SET', called, claimant(waiter) or '', 'PX', time)
       coming = time
     end
     if receivers > 0 then return coming end -- or go on: somebody who can be called may come first

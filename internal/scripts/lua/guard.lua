@@ -1,14 +1,15 @@
--- guard: the failover guard, which runs before acquire.
+-- guard: the failover guard, which runs before acquire or share.
 --
--- KEYS  those of acquire, then the marker
--- ARGV  those of acquire, then the length of the pause in ms
--- Reply that of acquire, or the error PAUSED with the ms that are left. With the marker as the only
+-- KEYS  those of that script, then the marker
+-- ARGV  those of that script, then the length of the pause in ms
+-- Reply its reply, or the error PAUSED with the ms that are left. With the marker as the only
 --       key: an array of the ms that are left and the replication id
 --
 -- The marker holds the server's replication id and the time when a client first saw it. A promotion
 -- or a restart changes the id, and FLUSHALL deletes the marker. Either way locks may be forgotten,
 -- and none is granted until they have expired. The run id would miss a failover and back.
 
+local paused
 do
   local marker, pause = table.remove(KEYS), tonumber(table.remove(ARGV))
   local info = redis.pcall('INFO', 'replication')
@@ -37,15 +38,5 @@ do
   end
   local left = math.max(since + pause - now, 0)
   if #KEYS == 0 then return {left, id} end
-
-  if left > 0 then
-    -- A lock that has survived is reported as taken, so that a scheduled job is not run again.
-    for i = 1, tonumber(ARGV[3] or 0) > 0 and #KEYS / 2 or #KEYS do
-      local holder = redis.call('GET', KEYS[i])
-      if not holder or holder == ARGV[1] then
-        return redis.error_reply(string.format('PAUSED %.0f', left))
-      end
-    end
-    ARGV[5] = 'again' -- sets no free key
-  end
+  if left > 0 then paused = redis.error_reply(string.format('PAUSED %.0f', left)) end
 end

@@ -5,7 +5,7 @@
 --       waiter gets to come, 4 '1' if others hold the lock on other nodes: a free key then calls nobody for that long
 -- Reply an array: how many wait before the one who joined; the remaining TTL of the key in ms, -1 if it never ends,
 --       -2 if it is free; in how many ms a waiter has come: positive if it was called now, negative if it was called
---       before and nobody waits before the one who asks
+--       before and nobody waits before the one who asks; then 1, only if readers hold the key
 --
 -- Who has waited for longer comes first, even in a queue that was lost meanwhile. The queue outlasts every
 -- pause between two joins. If the key is free and nobody is on the way, the first waiter is called. A process that
@@ -35,7 +35,7 @@ local left = redis.call('PTTL', key)
 if left == -2 and ARGV[4] == '1' then
   redis.call('SET', called, '', 'PX', ARGV[3])
 elseif left == -2 then
-  local process, ours = redis.call('GET', called), string.match(waiter, '^%S+')
+  local process, ours = redis.call('GET', called), claimant(waiter)
   local over = process == ours or process == '' and waited < 0
   if not process or over then
     coming = call_next(queue, called, 0, ARGV[3])
@@ -46,5 +46,8 @@ elseif left == -2 then
   elseif process ~= '' and waiter ~= '' and before == 0 then
     coming = -redis.call('PTTL', called)
   end
+elseif redis.pcall('GETRANGE', key, 0, #SHARED_MARKER - 1) == SHARED_MARKER then
+  if redis.call('GET', called) == claimant(waiter) then redis.call('DEL', called) end -- unshare would respect it
+  return {before, left, coming, 1}
 end
 return {before, left, coming}

@@ -1,0 +1,37 @@
+-- turns: let readers and writers take turns. Like the queue, all this is only a hint.
+--
+-- KEYS  the lock key, its waiting writers, and (optional) its queue and its redlock:called key
+-- ARGV  1 a writer, or '' for a reader that has had its turn,
+--       2 for how many ms the writer keeps new readers out; 0: it waits no longer
+-- Reply how many readers were admitted
+--
+-- The sorted set redlock:writers:<key> has the writers, by the ms at which they count as dead.
+--
+-- A reader, or the last writer that gives up, admits all readers in the queue. The writers there
+-- get the same message and keep their places: it tells them to keep further readers out. The claim
+-- counts the readers whose releases the next writer waits for.
+
+local writers, queue, writer, ttl = KEYS[2], KEYS[3], ARGV[1], tonumber(ARGV[2])
+if writer ~= '' then
+  local time = redis.call('TIME')
+  local now = time[1] * 1000 + math.floor(time[2] / 1000)
+  redis.call('ZREM', writers, writer)
+  redis.call('ZREMRANGEBYSCORE', writers, 0, now)
+  if ttl > 0 then
+    redis.call('ZADD', writers, now + ttl, writer)
+    redis.call('PEXPIRE', writers, ttl)
+  end
+  if redis.call('EXISTS', writers) == 1 or redis.call('GET', KEYS[1]) ~= SHARED_MARKER then return 0 end
+end
+if not queue then return 0 end
+
+local admitted, time = 0, 1
+for _, waiter in ipairs(redis.call('ZRANGE', queue, 0, 9999)) do
+  local process, number, reader, needs = string.match(waiter, '^([^%s-]%S*) (%d+(r?)) (%d+)$')
+  if process and redis.call('PUBLISH', 'redlock:call:' .. process, number .. ' shared') > 0 and reader == 'r' then
+    redis.call('ZREM', queue, waiter)
+    admitted, time = admitted + 1, math.max(time, tonumber(needs))
+  end
+end
+if writer == '' then redis.call('SET', KEYS[4], 'readers ' .. admitted + 1, 'PX', time) end
+return admitted

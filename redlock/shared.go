@@ -1,0 +1,80 @@
+package redlock
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/waiting"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// A reader is a lock like any other, whose lease is carried out by other scripts. This file has
+// those, and the commands by which readers and writers take turns.
+
+// Shared reports whether this is a reader's lock; see [WithShared].
+func (k *Lock) Shared() bool { return k.config.Shared }
+
+// readerScript is [Lock.writerScript] for a reader, which is neither resumed nor confirmed.
+func (k *Lock) readerScript(c lease.Command) (*scripts.Call, replyReader) {
+	key, token := k.keys[0], k.Token()
+	switch {
+	case c.Op == lease.Acquire && k.hasTurn:
+		return scripts.ShareInTurn(key, token, c.TTL), readAcquired
+	case c.Op == lease.Acquire:
+		return scripts.Share(key, token, c.TTL), readAcquired
+	case c.Op == lease.Refill:
+		return scripts.RefillShare(key, token, c.TTL), readAcquired
+	case c.Op == lease.Renew:
+		return scripts.RenewShare(key, token, c.TTL), readRenewed
+	}
+	return scripts.ReleaseShare(key, token), readReleased
+}
+
+// role returns how the caller waits.
+func (t *target) role() waiting.Role {
+	switch {
+	case t.config.Shared:
+		return waiting.Reader
+	case len(t.keys) > 1:
+		return waiting.WriterOfSeveral
+	}
+	return waiting.Writer
+}
+
+// barReaders starts to keep new readers out once the policy asks for that.
+func (c *contender) barReaders() {
+	if c.bar == nil && c.policy.BarsReaders() {
+		c.bar = time.NewTicker(waiting.BarEvery)
+		c.renewBar()
+	}
+}
+
+func (c *contender) renewBar() {
+	c.locker.hint(lease.Everywhere, scripts.Bar(c.wanted, c.barName(), waiting.BarFor))
+}
+
+// barName tells this writer from all others, and does not depend on a subscription.
+func (c *contender) barName() string { return c.locker.wakeups.mute + " " + c.waiter.number }
+
+// letReadersIn is called when the wait is over. A writer lifts its bar, and a reader that has won
+// shares its turn.
+func (c *contender) letReadersIn() {
+	switch {
+	case c.bar != nil:
+		c.bar.Stop()
+		c.locker.hint(lease.Everywhere, scripts.Unbar(c.wanted, c.barName()))
+	case c.acquired && c.waiter.key != "" && c.policy.AdmitsReaders():
+		c.locker.hint(1<<c.waiter.node, scripts.Admit(c.wanted))
+	}
+}
+
+// hint sends a script whose failure costs only fairness or time, and ignores the replies.
+func (l *Locker) hint(to lease.Set, script *scripts.Call) {
+	ignore := pool.ReceiverFunc(func(int, pool.Result) {})
+	for i, n := range l.nodes {
+		if to.Has(i) {
+			n.Route(script.Key).Start(pool.Call{Script: script, To: ignore, Node: i, Began: l.now()})
+		}
+	}
+}
