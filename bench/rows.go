@@ -430,6 +430,13 @@ func pairRows(n *nodes, quick bool) []*row {
 		key: "guard-away", title: fmt.Sprintf("failover guard, 1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
 		note: "a third round trip would make it 1.5×",
 	})
+	add(&row{key: "shared", title: "shared lock, 1 goroutine", subjects: []subject{
+		pairs(nameOurs, 1, openedOurs(five)), readerPairs(10, five), readerPairs(1000, five),
+	}})
+	add(&row{
+		key: "shared-away", title: fmt.Sprintf("shared lock, 5 nodes %v away", far), rounds: min(rounds, 5),
+		subjects: []subject{pairs(nameOurs, 1, openedOurs(n.distant[far])), readerPairs(10, n.distant[far])},
+	})
 	add(&row{key: "cluster-64", title: "Redis Cluster of 3 shards, 64 goroutines", subjects: []subject{
 		pairs(nameOurs, 64, openedOursSharded(n.sharded[3])),
 		pairs(nameGoRedis, 64, openedGoRedisSharded(n.sharded[3], 64)),

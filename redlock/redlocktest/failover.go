@@ -1,17 +1,21 @@
 package redlocktest
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
-// replica is what a replica that has fallen behind knows: the string keys of database 0.
+// replica is what a replica that has fallen behind knows: the strings and sorted sets of database 0.
 type replica map[string]replicatedKey
 
 type replicatedKey struct {
 	value   string
-	expires time.Time // zero: never
+	members map[string]float64 // nil for a string
+	expires time.Time          // zero: never
 }
 
 // StopReplication makes the node's replica fall behind: the next [Node.FailOver] loses all writes
-// from now on, and the queues of waiters. Calling it again changes nothing until then.
+// from now on. Calling it again changes nothing until then.
 func (n *Node) StopReplication() {
 	n.life <- struct{}{}
 	defer func() { <-n.life }()
@@ -20,11 +24,28 @@ func (n *Node) StopReplication() {
 	}
 	n.lagging = replica{}
 	for _, key := range n.Keys() {
-		if value, ttl, ok := n.Get(key); ok && ttl > 0 {
-			n.lagging[key] = replicatedKey{value, time.Now().Add(ttl)}
-		} else if ok {
-			n.lagging[key] = replicatedKey{value: value}
+		value, _, isString := n.Get(key)
+		members, _ := n.engine().SortedSet(key) // There are none in a key of another type.
+		k := replicatedKey{value: value, members: members}
+		if ms, _ := n.do([]string{"PTTL", key}).(int); ms != -1 {
+			k.expires = time.Now().Add(time.Duration(ms) * time.Millisecond)
 		}
+		if isString || len(members) > 0 {
+			n.lagging[key] = k
+		}
+	}
+}
+
+func (n *Node) restore(key string, k replicatedKey) {
+	if len(k.members) == 0 {
+		n.Set(key, k.value, 0)
+	}
+	for member, score := range k.members {
+		n.do([]string{"ZADD", key, strconv.FormatFloat(score, 'f', -1, 64), member})
+	}
+	if !k.expires.IsZero() {
+		left := time.Until(k.expires) + time.Millisecond - 1
+		n.do([]string{"PEXPIRE", key, strconv.FormatInt(left.Milliseconds(), 10)})
 	}
 }
 
@@ -42,8 +63,8 @@ func (n *Node) FailOver() error {
 		n.engine().FlushAll()
 	}
 	for key, k := range n.lagging {
-		if left := time.Until(k.expires); left > 0 || k.expires.IsZero() {
-			n.Set(key, k.value, left)
+		if time.Until(k.expires) > 0 || k.expires.IsZero() {
+			n.restore(key, k)
 		}
 	}
 	n.lagging = nil
