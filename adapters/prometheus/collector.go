@@ -63,7 +63,7 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 		c.took[opAcquire].Observe(e.Took.Seconds())
 		c.nodes.attempted(e.Votes)
 	case redlock.AcquireDone:
-		c.names.get(e.Names).acquired(resultOf(e.Err), e.Waited)
+		c.names.get(e.Names).acquired(resultOf(e.Err), e.Waited, e.Shared)
 	case redlock.RenewDone:
 		c.names.get(e.Names).renewals[upkeepOf(e.Err)].Inc()
 		c.took[opRenew].Observe(e.Took.Seconds())

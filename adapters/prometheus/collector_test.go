@@ -59,6 +59,21 @@ func TestTheLifeOfALockIsCounted(t *testing.T) {
 	})
 }
 
+func TestReadersAreAlsoCountedByThemselves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, read := newCollector(t)
+		locker := newLocker(t, redlocktest.StartPiped(t, 3), c)
+		before := read.all()
+		for name, shared := range map[string]bool{"a": true, "b": true, "c": false} {
+			_, err := locker.Acquire(t.Context(), name, redlock.WithShared(shared))
+			require.NoError(t, err)
+		}
+		changed := read.since(before)
+		assert.InDelta(t, 3, changed["redlock_acquisitions_total{result=acquired}"], 0)
+		assert.InDelta(t, 2, changed["redlock_shared_acquisitions_total{result=acquired}"], 0)
+	})
+}
+
 func TestAcquisitionsAreCountedByWhatCameOfThem(t *testing.T) {
 	for result, acquire := range map[string]func(*testing.T, *redlocktest.Cluster, *redlock.Locker) error{
 		"taken": func(t *testing.T, _ *redlocktest.Cluster, l *redlock.Locker) error {

@@ -22,6 +22,7 @@
 //
 //	redlock_acquisitions_total{name,result}      calls that acquire a lock: acquired, taken, no_quorum, canceled, lost, closed, error
 //	redlock_wait_seconds{name}                   how long these calls took, with any result
+//	redlock_shared_acquisitions_total{name,result} those of these calls that readers made; the other metrics include readers
 //	redlock_attempts_total{result}               single attempts; many for each acquisition mean contention
 //	redlock_renewals_total{name,result}          renewed, no_quorum, lost, error
 //	redlock_releases_total{name,result}          released, no_quorum, lost, error

@@ -15,7 +15,7 @@ import (
 // lock on several names gets their common label, or "several". Default: an empty
 // label, which for Prometheus is none.
 //
-// Each value costs about 80 time series, so there must be few. After a hundred,
+// Each value costs about 90 time series, so there must be few. After a hundred,
 // new ones become "other". label is called for each event, concurrently: it must
 // return at once.
 func WithNames(label func(name string) string) Option {
@@ -46,15 +46,18 @@ type names struct {
 
 // series are the metrics about the locks of one label.
 type series struct {
-	acquisitions         [len(results)]prometheus.Counter
+	acquisitions, shared [len(results)]prometheus.Counter
 	renewals             [len(renewalResults)]prometheus.Counter
 	releases             [len(releaseResults)]prometheus.Counter
 	wait, hold, validity prometheus.Observer
 	losses               map[redlock.LossReason]prometheus.Counter
 }
 
-func (s *series) acquired(r result, waited time.Duration) {
+func (s *series) acquired(r result, waited time.Duration, shared bool) {
 	s.acquisitions[r].Inc()
+	if shared {
+		s.shared[r].Inc()
+	}
 	s.wait.Observe(waited.Seconds())
 }
 
@@ -106,6 +109,7 @@ func (v *vectors) series(label string) *series {
 	}
 	for i, r := range results {
 		s.acquisitions[i] = v.acquisitions.WithLabelValues(label, r)
+		s.shared[i] = v.shared.WithLabelValues(label, r)
 	}
 	for i, r := range renewalResults {
 		s.renewals[i] = v.renewals.WithLabelValues(label, r)

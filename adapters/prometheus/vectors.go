@@ -30,6 +30,7 @@ var operations = [...]string{"acquire", "renew", "release"}
 // their children that need no lookup.
 type vectors struct {
 	acquisitions, renewals, releases, losses *prometheus.CounterVec // by name
+	shared                                   *prometheus.CounterVec
 	wait, hold, validity                     *prometheus.HistogramVec
 	votes, errors, cleanups                  *prometheus.CounterVec // by node
 	all                                      []prometheus.Collector
@@ -53,6 +54,7 @@ func newVectors(own prometheus.Labels) vectors {
 		return vec
 	}
 	v.acquisitions = counter("redlock_acquisitions_total", "Calls that acquire a lock, by result.", "name", "result")
+	v.shared = counter("redlock_shared_acquisitions_total", "The part of redlock_acquisitions_total that readers made.", "name", "result")
 	v.renewals = counter("redlock_renewals_total", "Renewals, by result.", "name", "result")
 	v.releases = counter("redlock_releases_total", "Releases, by result.", "name", "result")
 	v.losses = counter("redlock_locks_lost_total", "Locks that ended before they were released.", "name", "reason")

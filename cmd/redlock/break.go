@@ -17,7 +17,8 @@ func newBreak(after rest) *cli.Command {
 		Usage:     "take a lock away from its holder",
 		ArgsUsage: "NAME",
 		Description: `Shows who holds the lock, asks you, and then deletes the lock on all nodes. If
-somebody else acquires it meanwhile, that lock stays.
+somebody else acquires it meanwhile, that lock stays. Of a shared lock, it removes
+the readers that it has shown, and later ones stay.
 
 Do this only if you know that the holder is dead. A living holder notices at its
 next renewal, and works at the same time as the next holder until then.
@@ -56,8 +57,12 @@ func confirm(ctx context.Context, c *cli.Command, status *admin.Status) error {
 		return nil
 	}
 	stderr := c.Root().ErrWriter
-	_, err := fmt.Fprintf(stderr, "%sIf the holder is alive, it continues until its next renewal. Break the lock? [y/N] ",
-		statusText(status))
+	who := "the holder"
+	if status.Shared {
+		who = "a reader"
+	}
+	_, err := fmt.Fprintf(stderr, "%sIf %s is alive, it continues until its next renewal. Break the lock? [y/N] ",
+		statusText(status), who)
 	if err != nil {
 		return err // who does not see the question cannot have meant the answer
 	}
@@ -97,7 +102,7 @@ func tellBroken(c *cli.Command, was *admin.Status, broken bool) error {
 	case was.State != admin.StateHeld:
 		_, err = fmt.Fprintf(out, "%s: broken; its state was %v\n", plain(was.Name), was.State)
 	default:
-		_, err = fmt.Fprintf(out, "%s: broken; it was %v by %s\n", plain(was.Name), was.State, ownerText(was.Owner))
+		_, err = fmt.Fprintf(out, "%s: broken; it was %v by %s\n", plain(was.Name), was.State, holderText(was))
 	}
 	return err
 }

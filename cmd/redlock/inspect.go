@@ -65,7 +65,7 @@ func statusText(s *admin.Status) string {
 	fmt.Fprintf(&t, "%s: %s", plain(s.Name), s.State)
 	switch s.State {
 	case admin.StateHeld:
-		fmt.Fprintf(&t, " by %s on %d of %s; TTL: %s", ownerText(s.Owner), s.HeldOn(),
+		fmt.Fprintf(&t, " by %s on %d of %s; TTL: %s", holderText(s), s.HeldOn(),
 			plural(len(s.Nodes), "node"), ttlText(s.TTL))
 	case admin.StateUnknown:
 		fmt.Fprintf(&t, ": too few of %s could say who holds it, %d are needed", plural(len(s.Nodes), "node"), s.Quorum)
@@ -89,6 +89,8 @@ func statusText(s *admin.Status) string {
 		switch {
 		case n.Err != nil:
 			t.WriteString(harmless(n.Err.Error()))
+		case n.ReaderCount > 0:
+			fmt.Fprintf(&t, "%-8s %s", ttlText(n.TTL), plural(n.ReaderCount, "reader"))
 		case n.Held:
 			fmt.Fprintf(&t, "%-8s %s", ttlText(n.TTL), ownerText(n.Owner))
 			if len(holders) > 1 {
@@ -99,7 +101,7 @@ func statusText(s *admin.Status) string {
 		}
 		t.WriteByte('\n')
 	}
-	return t.String()
+	return t.String() + readersText(s)
 }
 
 // numberHolders numbers the tokens from 1: labels need not be unique, and
@@ -165,6 +167,7 @@ type statusReport struct {
 	HeldOn       int                `json:"held_on"`
 	Quorum       int                `json:"quorum"`
 	Nodes        []nodeStatusReport `json:"nodes"`
+	readersReport
 }
 
 type nodeStatusReport struct {
@@ -175,18 +178,19 @@ type nodeStatusReport struct {
 	Owner        string   `json:"owner"`
 	TTL          *float64 `json:"ttl_ms"`
 	FencingToken uint64   `json:"fencing_token"`
+	ReaderCount  int      `json:"reader_count,omitempty"`
 	Error        string   `json:"error,omitempty"`
 }
 
 func describeStatus(s *admin.Status) statusReport {
 	r := statusReport{
 		nameReport: describeName(s.Name), State: word(s.State), Owner: s.Owner, TTL: ttlMilliseconds(s.TTL), FencingToken: s.FencingToken,
-		Waiters: s.Waiters, HeldOn: s.HeldOn(), Quorum: s.Quorum,
+		Waiters: s.Waiters, HeldOn: s.HeldOn(), Quorum: s.Quorum, readersReport: describeReaders(s),
 	}
 	numbers := numberHolders(s)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		report := nodeStatusReport{Node: n.Addr, Owner: n.Owner, TTL: ttlMilliseconds(n.TTL), FencingToken: n.FencingToken}
+		report := nodeStatusReport{Node: n.Addr, Owner: n.Owner, TTL: ttlMilliseconds(n.TTL), FencingToken: n.FencingToken, ReaderCount: n.ReaderCount}
 		if n.Held {
 			report.Holder = numbers[n.Token()]
 		}

@@ -70,7 +70,7 @@ func listLine(s *admin.Status) string {
 	if s.State == admin.StateHeld {
 		ttl = ttlText(s.TTL)
 	}
-	owner, nodes := ownerText(s.Owner), fmt.Sprintf("%d/%d", s.HeldOn(), len(s.Nodes))
+	owner, nodes := holderText(s), fmt.Sprintf("%d/%d", s.HeldOn(), len(s.Nodes))
 	if s.Token() == "" {
 		owner, nodes = "several", ""
 	}

@@ -35,6 +35,7 @@ func newRun(after rest) *cli.Command {
 		Description: `Waits for the lock on NAME, runs CMD, and releases the lock when CMD has ended.
 The lock is renewed meanwhile. Several names are locked together, all or none.
 With --permits N, up to N commands run at once: each holds one of NAME/1 to NAME/N.
+With --shared, any number of such commands run at once, but never beside one without it.
 
 CMD uses the standard input and output of this command, and receives its signals.
 The environment of CMD has REDLOCK_NAME (several names are separated by newlines),
@@ -75,6 +76,7 @@ The exit status is that of CMD, or
 				Name: "grace", HideDefault: true,
 				Usage: "the time between SIGTERM and SIGKILL (default: 5s, or a third of --ttl or --max-hold if that is less)",
 			},
+			&cli.BoolFlag{Name: "shared", Aliases: []string{"s"}, Usage: "lock as a reader: run beside other readers, but never beside a run without --shared"},
 			&cli.IntFlag{Name: "permits", Usage: "let up to `N` commands run at once, each with one of the locks NAME/1 to NAME/N", HideDefault: true},
 			&cli.StringFlag{Name: "owner", Usage: "a label of up to 128 bytes that shows who holds the lock (default: host:pid)"},
 			&cli.IntFlag{
@@ -146,6 +148,9 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	case code < 0 || code > 255:
 		return r, usage("run: --conflict-exit-code %d: want 0 to 255", code)
 	}
+	if err := r.checkShared(); err != nil {
+		return r, err
+	}
 	warnOfMisreadNames(r.warnings, r.names)
 	if nodeAmongNames(nodes(c), r.names) {
 		r.warnings.Warn("using only one node, and locking a name that looks like another; put quotes around a list of nodes")
@@ -155,6 +160,22 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	// Now, for nobody should wait for a lock and then find a spelling mistake.
 	_, err := exec.LookPath(command[0])
 	return r, startable(err)
+}
+
+// checkShared refuses what cannot be combined with --shared.
+func (r *runner) checkShared() error {
+	switch {
+	case !r.Bool("shared"):
+	case len(r.names) > 1:
+		return usage("run: --shared takes one name")
+	case r.Bool("fence"):
+		return usage("run: --shared cannot be combined with --fence: readers have no order, and so no fencing token")
+	case r.Duration("min-hold") != 0:
+		return usage("run: --shared cannot be combined with --min-hold, which would not keep other readers out")
+	case r.IsSet("permits"):
+		return usage("run: --shared cannot be combined with --permits: a permit has one holder")
+	}
+	return nil
 }
 
 // exit gives an error the status that it has in this subcommand.
@@ -258,7 +279,7 @@ func (r *runner) connect() (*redlock.Locker, error) {
 
 // acquire gets the lock or a permit. passOn must follow its release.
 func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (lock *redlock.Lock, passOn func(), err error) {
-	var opts []redlock.LockOption
+	opts := []redlock.LockOption{redlock.WithShared(r.Bool("shared"))}
 	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
 		opts = append(opts, redlock.WithMaxWait(0))
 	}
@@ -273,7 +294,7 @@ func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (lock *red
 // attend runs the command under the lock. It returns an error if that could
 // not be started, or had to be stopped.
 func (r *runner) attend(ctx context.Context, lock *redlock.Lock, signals *child.Signals) (child.Result, error) {
-	r.log.Info("acquired", "names", lock.Names(), "owner", lock.Owner(), "fencing_token", lock.FencingToken())
+	r.log.Info("acquired", "names", lock.Names(), "owner", lock.Owner(), "fencing_token", lock.FencingToken(), "shared", lock.Shared())
 	r.child.Env = r.environment(lock)
 	// Twice the node timeout is one attempt that fails and another; and it
 	// must not reach back to where the lock renews itself.

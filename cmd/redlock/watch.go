@@ -95,8 +95,18 @@ func noticeLine(n admin.Notice) string {
 		if n.HeldLonger {
 			held = "≥" + held
 		}
-		return line + fmt.Sprintf("  held %-9s ttl %-8s %-24s  %s", held, ttlText(n.TTL), ownerText(n.Owner), plain(n.Name))
+		holder := ownerText(n.Owner)
+		if heldByReaders(n) {
+			holder = holderText(n.Status)
+		}
+		return line + fmt.Sprintf("  held %-9s ttl %-8s %-24s  %s", held, ttlText(n.TTL), holder, plain(n.Name))
 	}
+}
+
+// heldByReaders reports whether the notice is about the readers in its status. After the end of a
+// lock, the status is that of the successor.
+func heldByReaders(n admin.Notice) bool {
+	return n.Shared && n.Kind != admin.NoticeReleased && n.Kind != admin.NoticeExpired
 }
 
 type noticeReport struct {
@@ -107,12 +117,18 @@ type noticeReport struct {
 	TTL        *float64 `json:"ttl_ms"`
 	Held       float64  `json:"held_ms"`
 	HeldLonger bool     `json:"held_longer"`
+	Shared     bool     `json:"shared,omitempty"`
+	Readers    int      `json:"reader_count,omitempty"`
 	Error      string   `json:"error,omitempty"`
 }
 
 func describeNotice(n admin.Notice) noticeReport {
 	r := noticeReport{
 		Kind: word(n.Kind), At: n.At, nameReport: describeName(n.Name), Owner: n.Owner, TTL: ttlMilliseconds(n.TTL), Held: milliseconds(n.Held), HeldLonger: n.HeldLonger,
+		Shared: n.Shared,
+	}
+	if heldByReaders(n) {
+		r.Readers = n.Status.ReaderCount
 	}
 	if n.Err != nil {
 		r.Error = n.Err.Error()

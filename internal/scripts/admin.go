@@ -2,6 +2,8 @@ package scripts
 
 import (
 	"errors"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -61,6 +63,52 @@ func ParseInspect(reply any) (Inspected, error) {
 		return Inspected{}, unexpected(inspect, reply)
 	}
 	return key, nil
+}
+
+// InspectReaders counts the readers of a lock, and names up to limit of them.
+func InspectReaders(key string, limit int) *Call {
+	call := newCall(inspect, readerKeys(key), limit)
+	call.Bare = newCall(inspect, []string{key}, limit) // so that nobody waits for a slot to move
+	return call
+}
+
+// UnlistedReaders is the token that stands for all readers that are missing from a node's list.
+const UnlistedReaders = "*"
+
+// Readers are the readers of one key on a node, without those that have expired.
+type Readers struct {
+	Count    int                      // how many are listed
+	TTLs     map[string]time.Duration // of those that were named, by token
+	Unlisted bool                     // there may be others
+}
+
+// ParseReaders reads the reply to [InspectReaders]. It fails if the server refused the side key.
+func ParseReaders(reply any) (Readers, error) {
+	elements, _ := reply.([]any)
+	if len(elements) != 4 {
+		return Readers{}, unexpected(inspect, reply)
+	}
+	count, isCount := elements[0].(int64)
+	unlisted, isFlag := elements[1].(int64)
+	now, isTime := elements[2].(int64)
+	pairs, isList := elements[3].([]any)
+	if !isCount || count < 0 || count > math.MaxInt32 || !isFlag || !isTime || !isList || len(pairs)%2 != 0 {
+		return Readers{}, unexpected(inspect, reply)
+	}
+	readers := Readers{Count: int(count), TTLs: make(map[string]time.Duration), Unlisted: unlisted != 0}
+	for pair := range slices.Chunk(pairs, 2) {
+		token, isText := pair[0].([]byte)
+		score, _ := pair[1].([]byte)
+		end, err := strconv.ParseFloat(string(score), 64)
+		left := end - float64(now)
+		if inRange := left >= 0 && left < float64(Forever/time.Millisecond); !isText || err != nil || !inRange {
+			return Readers{}, unexpected(inspect, reply)
+		}
+		if string(token) != UnlistedReaders {
+			readers.TTLs[string(token)] = time.Duration(left) * time.Millisecond
+		}
+	}
+	return readers, nil
 }
 
 // printable returns a node's text as one short line.

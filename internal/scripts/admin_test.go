@@ -164,6 +164,26 @@ func FuzzParseInspect(f *testing.F) {
 	})
 }
 
+func FuzzParseReaders(f *testing.F) {
+	seed(f)
+	f.Add([]byte("\x06\x04\x01\x01\x01\x00\x01\x02\x06\x02\x03\x01a\x03\x017"), uint8(0)) // a legal one
+	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
+		s := supply(data)
+		reply := s.reply(2)
+		readers, err := scripts.ParseReaders(reply)
+		if err != nil {
+			require.Zero(t, readers)
+			requireRefused(t, err, "inspect")
+			return
+		}
+		require.GreaterOrEqual(t, readers.Count, 0)
+		for token, ttl := range readers.TTLs {
+			require.Contains(t, reply.([]any)[3], []byte(token))
+			require.GreaterOrEqual(t, ttl, time.Duration(0))
+		}
+	})
+}
+
 func FuzzParseScan(f *testing.F) {
 	seed(f)
 	f.Add([]byte("\x06\x02\x03\x010\x06\x01\x03\x01a"), uint8(0)) // a legal one

@@ -24,6 +24,7 @@ const checkPrefix = "redlock-check-"
 //	scripts      this user can lock, renew and release
 //	fencing      this user can use fencing counters
 //	channels     waiters can be notified of releases
+//	shared       this user can use shared locks
 //	listing      this user can use List and Watch
 //	clock        its clock agrees with those of the other nodes, and runs at the rate of ours
 //	info         this user can read what the following need

@@ -66,6 +66,10 @@ func (n *server) findings() (found []Finding) {
 		if err := n.failed["channels"]; err != nil {
 			add(LevelWarning, FindingDegraded, "channels", err.Error(), "speed: waiters poll, because they are not notified of releases", fixFor(err, unsupported))
 		}
+		if err := n.failed["shared"]; err != nil && !n.quarantined() {
+			add(LevelInfo, FindingDegraded, "shared", err.Error(),
+				"locks with WithShared: readers need the keys redlock:readers:*, and can starve writers without redlock:writers:*", fixFor(err, unsupported))
+		}
 		if err := n.failed["listing"]; err != nil {
 			add(LevelInfo, FindingDegraded, "listing", err.Error(), "List and Watch: they cannot see the locks of this node", fixFor(err, unsupported))
 		}

@@ -48,6 +48,8 @@ func (n *server) trials(name string) []trial {
 	const ttl = 2 * time.Second
 	keys, value := []string{n.key}, token.New(n.locker.Lock.Owner)
 	fencing := scripts.Fencing{Least: 1, TTL: ttl}
+	share := scripts.Share(n.key, value, ttl)
+	share.Bare = nil // It would hide that the key of waiting writers is forbidden.
 	return []trial{
 		{"scripts", scripts.Acquire(keys, value, ttl, scripts.Fencing{})},
 		{"scripts", scripts.Renew(keys, value, 2*ttl, scripts.Fencing{})}, // or there may be nothing to do
@@ -55,6 +57,8 @@ func (n *server) trials(name string) []trial {
 		{"channels", scripts.Leave(keys[0], name, ttl)},
 		{"fencing", scripts.Acquire(keys, value, ttl, fencing)},
 		{"scripts", scripts.Release(keys, value, 0)},
+		{"shared", share},
+		{"shared", scripts.ReleaseShare(n.key, value)},
 		{"listing", scripts.Scan(scripts.FirstPage, name, 1)},
 		{"guardable", scripts.Guardable(n.key)},
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
@@ -57,6 +58,16 @@ type Status struct {
 	Quorum  int
 	Nodes   []NodeStatus // one for each node
 
+	// Shared says that the holders are readers ([redlock.WithShared]). They count as one holder, whose
+	// Owner is "readers", whose TTL is that of the last of them, and whose token is no reader's.
+	Shared bool
+	// Readers are sorted by owner. Each node names up to 1,000. ReaderCount also counts the others.
+	Readers     []Reader
+	ReaderCount int
+	// ReadersIncomplete says that Readers may lack some, and that ReaderCount is a lower bound: a node
+	// has too many, has lost track of some, or its list could not be read.
+	ReadersIncomplete bool
+
 	token    secret.Text
 	asked    time.Duration // TTL counts from then, at the earliest
 	answered time.Duration // when all nodes had replied
@@ -70,8 +81,10 @@ type NodeStatus struct {
 	TTL          time.Duration
 	FencingToken uint64
 	Err          error // why there is no reply, or why the key there cannot be a lock's
+	ReaderCount  int   // how many readers the node lists
 
 	token secret.Text
+	gaps  readerGaps
 }
 
 // Token returns the token that a quorum has. In other states, it returns the only token that a node has, or nothing.
@@ -87,7 +100,11 @@ func (s Status) HeldOn() int { return len(s.holders()[s.Token()]) }
 func (s Status) String() string {
 	text := fmt.Sprintf("%q is %v", s.Name, s.State)
 	if s.State == StateHeld {
-		text += fmt.Sprintf(" by %q on %d of %d nodes, TTL %v", s.Owner, s.HeldOn(), len(s.Nodes), s.TTL)
+		holder := strconv.Quote(s.Owner)
+		if s.ReaderCount > 0 {
+			holder = fmt.Sprintf("readers (%d)", s.ReaderCount)
+		}
+		text += fmt.Sprintf(" by %s on %d of %d nodes, TTL %v", holder, s.HeldOn(), len(s.Nodes), s.TTL)
 	}
 	return text
 }
@@ -104,7 +121,7 @@ func (s *Status) holders() map[string][]time.Duration {
 }
 
 // Inspect returns who holds the lock on name, and for how long, as each node reports it. It changes nothing. It waits
-// for every node, up to the node timeout ([redlock.WithNodeTimeout]).
+// for every node, up to the node timeout ([redlock.WithNodeTimeout]). A shared lock takes a second round trip.
 //
 // If nodes fail, the status says so, and Inspect returns no error. It returns [redlock.ErrConfig] for a name that
 // cannot be a lock's, [redlock.ErrClosed] after Close, and the context's error if ctx ended.
@@ -143,6 +160,9 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 			if r.Err != nil && !forbiddenKey.MatchString(r.Err.Error()) {
 				failed[node] = r.Err
 			}
+			if scripts.IsShared(key.Value) {
+				key.Value = scripts.SharedMarker // Its suffix differs between nodes.
+			}
 			// All queue at one node, unless the list of nodes is being changed.
 			s.Waiters = max(s.Waiters, key.Waiters)
 			s.Nodes[node] = NodeStatus{
@@ -152,6 +172,9 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 		}
 		s.answered = a.locker.Clock.Elapsed()
 		s.conclude()
+	}
+	if err := a.inspectReaders(ctx, locks, op, names...); err != nil {
+		return nil, err
 	}
 	return locks, a.requireQuorum(failed, op, names...)
 }
@@ -173,7 +196,7 @@ func (s *Status) conclude() {
 	for value, ttls := range holders {
 		most = max(most, len(ttls))
 		if len(holders) == 1 || len(ttls) >= s.Quorum {
-			s.token, s.Owner = secret.New(value), token.Owner(value)
+			s.token, s.Owner, s.Shared = secret.New(value), token.Owner(value), scripts.IsShared(value)
 		}
 	}
 	switch {
@@ -198,6 +221,10 @@ func (s *Status) conclude() {
 // If the status shows no holder with a quorum, Break deletes all tokens that it shows. One of them may be that of a new
 // holder, whose attempt was under way. So Break first waits for a node timeout, and looks again. If one of them is on
 // another node now, it deletes nothing and returns [redlock.ErrTaken].
+//
+// Of a shared lock, Break removes the readers in the status, and later ones stay. If a node had lost track of readers,
+// Break also removes all that this node does not list. If there were too many to name, it removes those named and returns
+// [redlock.ErrTaken]: inspect and break again. A node whose list could not be read counts as failed.
 //
 // Use it only if you know that the holder is dead. A living holder notices at its next
 // renewal at the earliest. Until then it works at the same time as the next holder. If a renewal was under way, the
@@ -247,12 +274,19 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 	}
 	var failed error
 	for value := range holders {
-		release := scripts.Release([]string{key}, value, 0).CallingNext(0, time.Millisecond)
-		err := a.ask(ctx, release, func(reply any) error {
-			_, err := scripts.ParseRelease(reply, 1)
-			return err
-		}, "break", s.Name)
-		failed = cmp.Or(failed, err)
+		if scripts.IsShared(value) {
+			failed = cmp.Or(failed, a.breakReaders(ctx, key, s))
+		} else {
+			failed = cmp.Or(failed, a.release(ctx, key, value, s.Name))
+		}
 	}
 	return failed
+}
+
+// release deletes a token on all nodes, and wakes a waiter where the key is free then.
+func (a *Admin) release(ctx context.Context, key, value, name string) error {
+	return a.ask(ctx, scripts.Release([]string{key}, value, 0).CallingNext(0, time.Millisecond), func(reply any) error {
+		_, err := scripts.ParseRelease(reply, 1)
+		return err
+	}, "break", name)
 }

@@ -52,6 +52,9 @@ type Notice struct {
 	// Status is what the nodes reported; nil for NoticeNoQuorum and NoticeQuorum.
 	Status *Status
 	Err    error // for NoticeNoQuorum
+	// Shared says that the holders are readers, or were if the lock has ended. They count as one holder,
+	// and Held is that of the oldest among them.
+	Shared bool
 }
 
 // String returns one line, without a token.
@@ -145,6 +148,8 @@ type sighting struct {
 	Notice
 	stuck bool // the reader has received NoticeStuck
 	owed  bool // NoticeStuck went stale; it comes next, or a slow reader would only get NoticeHeld
+
+	readers map[string]time.Duration // when each holder of a shared lock was first seen, by token
 }
 
 // run looks again and again, until ctx ends.
@@ -218,14 +223,14 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 		if passed < last.TTL {
 			kind = NoticeReleased
 		}
-		w.send(ctx, Notice{Kind: kind, Name: s.Name, Owner: last.Owner, Held: last.Held + passed, HeldLonger: last.HeldLonger, Status: s})
+		w.send(ctx, Notice{Kind: kind, Name: s.Name, Owner: last.Owner, Shared: last.Shared, Held: last.Held + passed, HeldLonger: last.HeldLonger, Status: s})
 		delete(w.held, s.Name)
 		known = false
 	}
 	if s.State != StateHeld {
 		return true // an attempt or a release that is under way looks the same
 	}
-	n := Notice{Kind: NoticeAcquired, Name: s.Name, Owner: s.Owner, TTL: s.TTL, Status: s}
+	n := Notice{Kind: NoticeAcquired, Name: s.Name, Owner: s.Owner, Shared: s.Shared, TTL: s.TTL, Status: s}
 	switch {
 	case known:
 		n.Kind, n.Held, n.HeldLonger = NoticeHeld, last.Held+s.asked-last.Status.asked, last.HeldLonger
@@ -235,6 +240,10 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 	seen := sighting{Notice: n}
 	if known {
 		seen.stuck, seen.owed = last.stuck, last.owed
+	}
+	if s.Shared {
+		seen.followReaders(last.readers)
+		n = seen.Notice
 	}
 	taken := seen.owed || w.offer(ctx, n)
 	if taken && !seen.stuck && w.stuckAfter > 0 && n.Held >= w.stuckAfter {

@@ -6,6 +6,24 @@
 --       is none that can be read; how many wait in its queue (see call)
 --
 -- A value may be megabytes of other data. The side keys are told apart by their types.
+--
+-- With ARGV 1, it names up to so many readers instead; see readers.
+--
+-- KEYS  the lock key and its readers; without these, the reply is nil
+-- Reply an array: how many readers are listed; 1 if there may be others; the time by the set's
+--       clock; an array of tokens, each followed by when it expires. '*' may be among them
+
+if ARGV[1] then
+  local set, value = KEYS[2], redis.call('GETRANGE', KEYS[1], 0, 256)
+  if string.find(value, SHARED_MARKER, 1, true) ~= 1 then return {0, 0, 0, {}} end
+  if not set then return false end
+  local left, last = redis.call('PTTL', set), tonumber(redis.call('ZSCORE', set, 'end') or 0)
+  if left <= 0 or last == 0 then return {0, 1, 0, {}} end
+  local now = last - left
+  local star = tonumber(redis.call('ZSCORE', set, '*') or now - 1) >= now and 1 or 0
+  return {redis.call('ZCOUNT', set, now, last - 1) - star, string.find(value, ' ') and 1 or star, now,
+    redis.call('ZRANGEBYSCORE', set, now, last - 1, 'WITHSCORES', 'LIMIT', 0, tonumber(ARGV[1]))}
+end
 
 local holder, left = redis.pcall('GETRANGE', KEYS[1], 0, 256), -3
 if type(holder) == 'table' then

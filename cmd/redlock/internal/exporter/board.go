@@ -42,7 +42,9 @@ func (b *Board) Take(n admin.Notice) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if n.Kind != admin.NoticeHeld && n.Kind != admin.NoticeFound {
-		b.events = append(b.events, n)
+		event := n
+		event.Status = nil // Its list of readers can be long.
+		b.events = append(b.events, event)
 		b.events = b.events[max(0, len(b.events)-maxEvents):]
 	}
 	if n.Kind == admin.NoticeNoQuorum || n.Kind == admin.NoticeQuorum {
@@ -55,6 +57,9 @@ func (b *Board) Take(n admin.Notice) {
 		b.locks[n.Name] = l
 	}
 	l.Notice = n
+	if n.Shared { // The oldest reader may have left.
+		l.since = n.At.Add(-n.Held)
+	}
 	b.changes[l.label][n.Kind]++
 	if n.Kind == admin.NoticeReleased || n.Kind == admin.NoticeExpired {
 		delete(b.locks, n.Name)

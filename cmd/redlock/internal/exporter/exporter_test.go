@@ -64,6 +64,24 @@ var hostile = []string{`<img src=x onerror=alert(1)>`, "quote\" back\\slash\nnew
 
 var update = flag.Bool("update", false, "write what the tests of the dashboard and the alerts read")
 
+func TestReadersAreCountedShownAndFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := exporter.NewBoard()
+		n := held(admin.NoticeAcquired, "index", "readers", 5)
+		n.Shared, n.Status.ReaderCount = true, 4
+		n.Status.Readers = []admin.Reader{{Owner: "ann"}, {Owner: "bob"}, {Owner: "cy"}, {Owner: "dora"}}
+		b.Take(n)
+		time.Sleep(time.Hour)
+		n.Kind, n.At, n.Held = admin.NoticeHeld, time.Now(), 5*time.Second
+		b.Take(n)
+		assert.Contains(t, b.Metrics(), `redlock_readers{name="index"} 4`)
+		assert.Contains(t, b.Metrics(), `redlock_oldest_lock_seconds{name="index"} 5`)
+		page, err := json.Marshal(b.View("dora", ""))
+		require.NoError(t, err)
+		assert.Contains(t, string(page), "readers (4): ann, bob, cy, …")
+	})
+}
+
 // The tests of the dashboard and the alerts read this file with Prometheus's own parser.
 func TestTheMetricsAreThoseThatTheDashboardAndTheAlertsUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

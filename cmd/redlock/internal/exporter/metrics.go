@@ -18,6 +18,7 @@ var families = []struct{ name, help, kind string }{
 	{"redlock_node_quarantined", "1 if the failover guard pauses new locks on the node.", "gauge"},
 	{"redlock_findings", "What redlock check finds that is not in order.", "gauge"},
 	{"redlock_locks_held", "Locks that are held by any client.", "gauge"},
+	{"redlock_readers", "Readers that share these locks.", "gauge"},
 	{"redlock_waiters", "Processes that wait for these locks.", "gauge"},
 	{"redlock_oldest_lock_seconds", "For how long the oldest of these locks has been held, as far as it was seen.", "gauge"},
 	{"redlock_lock_changes_total", "Changes of locks, as redlock watch reports them.", "counter"},
@@ -49,7 +50,9 @@ func (b *Board) Metrics() string {
 	}
 
 	held, waiters, oldest := make(map[string]int), make(map[string]int), make(map[string]float64)
+	readers := make(map[string]int)
 	for _, l := range b.locks {
+		readers[l.label] += l.Status.ReaderCount
 		held[l.label]++
 		waiters[l.label] += l.Status.Waiters
 		oldest[l.label] = max(oldest[l.label], time.Since(l.since).Seconds())
@@ -58,6 +61,7 @@ func (b *Board) Metrics() string {
 		name := shown(label) // so that %q escapes no more than Prometheus allows
 		if b.outage == nil { // otherwise these are not known
 			add("redlock_locks_held", held[label], "{name=%q}", name)
+			add("redlock_readers", readers[label], "{name=%q}", name)
 			add("redlock_waiters", waiters[label], "{name=%q}", name)
 			add("redlock_oldest_lock_seconds", oldest[label], "{name=%q}", name)
 		}

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	shownLocks  = 100
-	shownEvents = 20
+	shownLocks   = 100
+	shownEvents  = 20
+	shownReaders = 3
 )
 
 // View is a snapshot of the tables on the page.
@@ -51,7 +52,7 @@ func (b *Board) View(search, order string) View {
 	}
 	var found []*lock
 	for _, l := range b.locks {
-		if matches(l.Name, l.Owner) {
+		if matches(l.Name, l.Owner) || slices.ContainsFunc(l.Status.Readers, func(r admin.Reader) bool { return matches("", r.Owner) }) {
 			found = append(found, l)
 		}
 	}
@@ -86,9 +87,25 @@ func (l *lock) row() lockRow {
 		}
 	}
 	return lockRow{
-		name: l.Name, owner: l.Owner, held: time.Since(l.since), heldLonger: l.HeldLonger,
+		name: l.Name, owner: l.holder(), held: time.Since(l.since), heldLonger: l.HeldLonger,
 		ttl: ttl, waiters: l.Status.Waiters, votes: string(votes),
 	}
+}
+
+// holder returns the owner, or the number of readers and the first few of them.
+func (l *lock) holder() string {
+	s := l.Status
+	if s.ReaderCount == 0 {
+		return l.Owner
+	}
+	var owners []string
+	for _, r := range s.Readers[:min(len(s.Readers), shownReaders)] {
+		owners = append(owners, r.Owner)
+	}
+	if s.ReaderCount > len(owners) || s.ReadersIncomplete {
+		owners = append(owners, "…")
+	}
+	return fmt.Sprintf("readers (%d): %s", s.ReaderCount, strings.Join(owners, ", "))
 }
 
 // shown returns a text as it is if that is unambiguous, and quoted otherwise: names can

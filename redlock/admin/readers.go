@@ -1,0 +1,159 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/token"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// maxReaders is how many readers of one lock a node names. It keeps a reply below 200 KB.
+const maxReaders = 1000
+
+// Reader is one holder of a shared lock; see [redlock.WithShared].
+type Reader struct {
+	Owner string
+	// TTL is how long a quorum still has the reader. If fewer nodes have it, it is their shortest TTL.
+	TTL time.Duration
+	// HeldOn is how many nodes named the reader. It can be less than a quorum, for example while the
+	// reader acquires or releases the lock.
+	HeldOn int
+
+	token secret.Text
+}
+
+// readerGaps says why a node has not named all its readers.
+type readerGaps struct {
+	unreadable, unlisted, truncated bool
+}
+
+var errReadersUnreadable = errors.New("the list of readers could not be read: allow ~redlock:readers:*, or try again if its slot is moving")
+
+// hasReaders reports whether a node has readers that matter: beside a writer's quorum, they are leftovers.
+func (s *Status) hasReaders(node int) bool {
+	return scripts.IsShared(s.Nodes[node].Token()) && (s.Shared || s.State != StateHeld)
+}
+
+// inspectReaders completes the statuses of shared locks. It is a round trip of its own, so that
+// other locks need neither the side key nor the right to read it.
+func (a *Admin) inspectReaders(ctx context.Context, locks []*Status, op string, names ...string) error {
+	var requests []request
+	for _, s := range locks {
+		for i, n := range a.locker.Nodes {
+			if s.hasReaders(i) {
+				call := scripts.InspectReaders(a.locker.KeyPrefix+s.Name, maxReaders)
+				requests = append(requests, request{n.Route(call.Key), call})
+			}
+		}
+	}
+	if len(requests) == 0 {
+		return nil
+	}
+	results, err := a.send(ctx, requests, op, names...)
+	if err != nil {
+		return err
+	}
+	for _, s := range locks {
+		ttls := make(map[string][]time.Duration)
+		for i := range s.Nodes {
+			if !s.hasReaders(i) {
+				continue
+			}
+			list, err := scripts.ParseReaders(results[0].Reply)
+			gaps := readerGaps{unreadable: cmp.Or(results[0].Err, err) != nil, unlisted: list.Unlisted, truncated: list.Count > len(list.TTLs)}
+			results = results[1:]
+			s.Nodes[i].gaps, s.Nodes[i].ReaderCount = gaps, list.Count
+			s.ReadersIncomplete = s.ReadersIncomplete || gaps != readerGaps{}
+			for value, ttl := range list.TTLs {
+				ttls[value] = append(ttls[value], ttl)
+			}
+			s.ReaderCount = max(s.ReaderCount, list.Count, len(ttls))
+		}
+		s.Readers, s.answered = mergeReaders(ttls, s.Quorum), a.locker.Clock.Elapsed()
+	}
+	return nil
+}
+
+// mergeReaders returns the readers, given the TTLs with which the nodes have each token.
+func mergeReaders(byToken map[string][]time.Duration, quorum int) (readers []Reader) {
+	for value, ttls := range byToken {
+		slices.Sort(ttls)
+		readers = append(readers, Reader{Owner: token.Owner(value), TTL: ttls[max(0, len(ttls)-quorum)], HeldOn: len(ttls), token: secret.New(value)})
+	}
+	slices.SortFunc(readers, func(x, y Reader) int { return cmp.Or(cmp.Compare(x.Owner, y.Owner), cmp.Compare(x.TTL, y.TTL)) })
+	return readers
+}
+
+// breakReaders releases the readers of a status one by one. Deleting the marker would also take the
+// lock from those that came later.
+func (a *Admin) breakReaders(ctx context.Context, key string, s *Status) error {
+	failed := make([]error, len(s.Nodes))
+	var requests []request
+	var nodes []int // of the requests
+	release := func(node int, value string) {
+		call := scripts.ReleaseShare(key, value)
+		call.Bare = nil // It would remove nobody, and hide the reason.
+		requests, nodes = append(requests, request{a.locker.Nodes[node].Route(key), call}), append(nodes, node)
+	}
+	for _, r := range s.Readers {
+		for i := range s.Nodes {
+			release(i, r.token.Reveal())
+		}
+	}
+	for i, n := range s.Nodes {
+		if n.gaps.unlisted {
+			release(i, scripts.UnlistedReaders)
+		} else if n.gaps.unreadable {
+			failed[i] = errReadersUnreadable
+		}
+	}
+	for page := range slices.Chunk(requests, pageSize*len(s.Nodes)) {
+		results, err := a.send(ctx, page, "break", s.Name)
+		if err != nil {
+			return err
+		}
+		for i, r := range results {
+			_, err := scripts.ParseRelease(r.Reply, 1)
+			failed[nodes[i]] = cmp.Or(failed[nodes[i]], r.Err, err)
+		}
+		nodes = nodes[len(page):]
+	}
+	// Nobody has this token, so its release only wakes a waiter if the key is free.
+	woken := a.release(ctx, key, token.New(a.locker.Lock.Owner), s.Name)
+	if err := cmp.Or(a.requireQuorum(failed, "break", s.Name), woken); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.gaps.truncated }) {
+		return fmt.Errorf("%w: Break: removed %d readers of %q, but the nodes had more than they name at once; inspect and break it again",
+			redlock.ErrTaken, len(s.Readers), s.Name)
+	}
+	return nil
+}
+
+// followReaders dates a shared lock by its oldest reader, because readers that overlap can hold it
+// forever without any being stuck. before is the readers field of the previous sighting.
+func (seen *sighting) followReaders(before map[string]time.Duration) {
+	s := seen.Status
+	seen.readers = make(map[string]time.Duration, len(s.Readers))
+	if s.ReadersIncomplete && len(s.Readers) == 0 {
+		seen.readers = before
+	}
+	var oldest time.Duration
+	for _, r := range s.Readers {
+		since, known := before[r.token.Reveal()]
+		if !known {
+			since = s.asked
+		}
+		seen.readers[r.token.Reveal()], oldest = since, max(oldest, s.asked-since)
+	}
+	if !s.ReadersIncomplete && oldest < seen.Held {
+		seen.Held, seen.HeldLonger, seen.stuck, seen.owed = oldest, false, false, false
+	}
+}
