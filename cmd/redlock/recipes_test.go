@@ -38,7 +38,7 @@ func shellRecipes(t *testing.T) map[string]string {
 func TestTheShellRecipesInTheDocumentsRunTheirProgramOnce(t *testing.T) {
 	t.Parallel()
 	recipes := shellRecipes(t)
-	require.Len(t, recipes, 7, "%v", recipes)
+	require.Len(t, recipes, 9, "%v", recipes)
 	for line, program := range recipes {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()

@@ -159,7 +159,7 @@ func TestWhatANodeDeniesIsAFinding(t *testing.T) {
 		"CONFIG":    {[]string{"CONFIG"}, map[string]string{}},
 		"TIME":      {[]string{"TIME"}, map[string]string{"fencing": "warning", "channels": "warning"}},
 		"PEXPIRE":   {[]string{"PEXPIRE"}, map[string]string{"scripts": "error"}},
-		"ZADD":      {[]string{"ZADD"}, map[string]string{"channels": "warning"}},
+		"ZADD":      {[]string{"ZADD"}, map[string]string{"channels": "warning", "shared": "info"}},
 		"PUBLISH":   {[]string{"PUBLISH"}, map[string]string{"channels": "warning"}},
 		"SUBSCRIBE": {[]string{"SUBSCRIBE"}, map[string]string{"channels": "warning"}},
 		"SCAN":      {[]string{"SCAN"}, map[string]string{"listing": "info"}},

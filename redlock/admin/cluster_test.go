@@ -88,6 +88,13 @@ func TestAdminSeesAllMastersOfARedisCluster(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, admin.StateFree, s.State)
 
+	_, err = l.TryAcquire(ctx, "{c}r", redlock.WithShared(true), redlock.WithFencing(false))
+	require.NoError(t, err)
+	startMove("{c}r", first, second) // away from its readers
+	s, err = a.Inspect(ctx, "{c}r")
+	require.NoError(t, err)
+	assert.True(t, s.State == admin.StateHeld && s.Shared && s.ReadersIncomplete, s)
+
 	third, err := c.AddShard(0)
 	require.NoError(t, err)
 	require.NoError(t, listError())
