@@ -2,9 +2,12 @@ package redlock
 
 import (
 	"context"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
 // localQueues makes the callers in this process that want the same lock compete one after another,
@@ -18,8 +21,17 @@ type localQueues struct {
 type localKey struct {
 	keys            string
 	outageTolerance time.Duration
-	delay           int     // the number of bits of the longest retry delay
-	reader          *target // gives each reader a queue of its own, since readers take no votes from each other
+	delay           int // the number of bits of the longest retry delay
+	shared          bool
+}
+
+func (t *target) localKey() localKey {
+	delay := bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))
+	key := localKey{keys: t.keys[0], outageTolerance: t.config.OutageTolerance, delay: delay, shared: t.config.Shared}
+	if len(t.keys) > 1 {
+		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
+	}
+	return key
 }
 
 // localQueue orders the callers with one localKey.
@@ -27,6 +39,9 @@ type localQueue struct {
 	callers int           // guarded by localQueues.mu
 	head    chan struct{} // has a value while there is a head; the runtime lets senders in by their order
 	outage  time.Duration // used by the head only: since when no attempt has found a quorum; 0: the last one has
+
+	// admitted is closed when the head has won a shared lock, and ends the queue. It is nil for writers.
+	admitted chan struct{}
 
 	last atomic.Pointer[QuorumError] // the error for callers who give up; written by the head
 
@@ -55,12 +70,15 @@ func (q *localQueues) minSleep() time.Duration {
 }
 
 // join waits until the caller is the head of the local queue. It returns false if ctx
-// ended or stop was closed first; otherwise the caller must leave.
+// ended, stop was closed or the caller was admitted first; otherwise the caller must leave.
 func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct{}) (l *localQueue, first bool) {
 	q.mu.Lock()
 	l = q.byKey[key]
 	if l == nil {
 		l = &localQueue{head: make(chan struct{}, 1)}
+		if key.shared {
+			l.admitted = make(chan struct{})
+		}
 		q.byKey[key] = l
 	}
 	l.callers++
@@ -70,9 +88,20 @@ func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct
 		return l, true
 	case <-ctx.Done():
 	case <-stop:
+	case <-l.admitted:
 	}
 	q.forget(key, l)
 	return l, false
+}
+
+// admit lets all readers behind the head make an attempt at once. Later ones get a new queue.
+func (q *localQueues) admit(key localKey, l *localQueue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.byKey[key] == l {
+		delete(q.byKey, key)
+		close(l.admitted)
+	}
 }
 
 // leave lets the next caller be the head.
@@ -85,7 +114,7 @@ func (q *localQueues) forget(key localKey, l *localQueue) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.callers--
-	if l.callers == 0 {
+	if l.callers == 0 && q.byKey[key] == l {
 		delete(q.byKey, key)
 	}
 }

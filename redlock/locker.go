@@ -32,6 +32,7 @@ type Locker struct {
 	competing   chan struct{} // has a value for each attempt under way of a caller who waits
 	watched     sync.Map      // the locks that have a timer
 	logPanic    sync.Once     // logs the observer's first panic
+	logHint     sync.Once     // logs the first hint that a node forbids
 
 	jobs    *gate.Gate    // calls of Do; Shutdown closes it
 	ops     *gate.Gate    // what Close ends at once: all but Release and the work in Do

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"context"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
@@ -42,6 +43,26 @@ func (t *target) role() waiting.Role {
 	return waiting.Writer
 }
 
+// waitedBehindReader puts a refused reader into the local queue. It returns false if the reader is
+// the first there, and so must wait at the nodes for all. Otherwise it returns when the head has
+// won and shared its turn, or when this reader has become the head, or the wait is over.
+func (c *contender) waitedBehindReader(ctx context.Context) bool {
+	l := c.locker
+	c.learnFrom(c.local)
+	local, isHead := l.localQueues.join(ctx, c.localKey(), l.ops.Closing.Done())
+	last := local.last.Load()
+	if isHead {
+		c.local, c.isHead = local, true
+		local.last.CompareAndSwap(nil, c.last)
+		return last != nil
+	}
+	if last != nil {
+		c.local.last.Store(last)
+	}
+	c.hasTurn = true
+	return true
+}
+
 // barReaders starts to keep new readers out once the policy asks for that.
 func (c *contender) barReaders() {
 	if c.bar == nil && c.policy.BarsReaders() {
@@ -64,17 +85,23 @@ func (c *contender) letReadersIn() {
 	case c.bar != nil:
 		c.bar.Stop()
 		c.locker.hint(lease.Everywhere, scripts.Unbar(c.wanted, c.barName()))
-	case c.acquired && c.waiter.key != "" && c.policy.AdmitsReaders():
+	case c.acquired && c.waiter.member != "" && c.policy.AdmitsReaders():
 		c.locker.hint(1<<c.waiter.node, scripts.Admit(c.wanted))
 	}
 }
 
-// hint sends a script whose failure costs only fairness or time, and ignores the replies.
+// hint sends a script whose failure costs only fairness or time, and does not wait for the replies.
 func (l *Locker) hint(to lease.Set, script *scripts.Call) {
-	ignore := pool.ReceiverFunc(func(int, pool.Result) {})
+	warn := pool.ReceiverFunc(func(node int, r pool.Result) {
+		if pool.Permanent(r.Err) {
+			l.logHint.Do(func() {
+				l.config.Logger.Warn("readers and writers may not take turns", "node", l.nodes[node].Name(), "reason", r.Err)
+			})
+		}
+	})
 	for i, n := range l.nodes {
 		if to.Has(i) {
-			n.Route(script.Key).Start(pool.Call{Script: script, To: ignore, Node: i, Began: l.now()})
+			n.Route(script.Key).Start(pool.Call{Script: script, To: warn, Node: i, Began: l.now()})
 		}
 	}
 }

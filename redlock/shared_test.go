@@ -79,7 +79,7 @@ func TestReadersOfOneProcessTakeOneRoundTripTogether(t *testing.T) {
 }
 
 func TestACrashedReaderKeepsWritersOutForItsOwnTTL(t *testing.T) {
-	for _, othersLeave := range []time.Duration{time.Second, 20 * time.Second} {
+	for _, othersLeave := range []time.Duration{4 * time.Second, 20 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			l := NewLocker(t, NewCluster(t, 3))
 			const ttl = 5 * time.Second
@@ -168,6 +168,36 @@ func TestWaitingReadersEnterTogetherAndThenTheNextWriter(t *testing.T) {
 			require.NoError(t, (<-reader).Release(ctx))
 		}
 		assert.Less(t, Took(func() { require.NotNil(t, <-second) }), 20*time.Millisecond)
+	})
+}
+
+func TestTheWaitingReadersOfAProcessCostAsMuchAsOne(t *testing.T) {
+	synctest.Test(Parallel(t), func(t *testing.T) {
+		c := NewCluster(t, 1)
+		l := NewLocker(t, c)
+		Acquired(t, l, Job, asReader, redlock.WithTTL(time.Hour))
+		inLine(t.Context(), l)
+		for range 100 {
+			inLine(t.Context(), l, asReader)
+		}
+		before := Calls(c)[0]
+		time.Sleep(10 * time.Second)
+		assert.Less(t, Calls(c)[0]-before, 100)
+	})
+}
+
+func TestAWriterThatGivesUpAdmitsTheReadersAheadOfTheNextWriter(t *testing.T) {
+	synctest.Test(Parallel(t), func(t *testing.T) {
+		c, ctx := NewCluster(t, 1), t.Context()
+		Acquired(t, NewLocker(t, c), Job, asReader)
+		impatient := inLine(ctx, NewLocker(t, c), redlock.WithMaxWait(time.Second))
+		ahead := inLine(ctx, NewLocker(t, c), asReader)
+		inLine(ctx, NewLocker(t, c))
+		behind := inLine(ctx, NewLocker(t, c), asReader)
+		<-impatient
+		synctest.Wait()
+		assert.Len(t, ahead, 1)
+		assert.Empty(t, behind)
 	})
 }
 

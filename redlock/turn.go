@@ -30,6 +30,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 		c.barReaders()
 		switch step.Do {
 		case waiting.Try:
+			c.hasTurn = c.policy.HasTurn()
 			return
 		case waiting.Join:
 			v, e = c.view(ctx, c.queueNode()), waiting.Event{Kind: waiting.JoinUnsent}

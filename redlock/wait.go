@@ -3,7 +3,6 @@ package redlock
 import (
 	"cmp"
 	"context"
-	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/lockctx"
-	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/waiting"
 )
 
@@ -22,31 +20,24 @@ const maxCompeting = 128
 // retry makes attempts until one succeeds or there is a reason to stop.
 //
 // Callers of one process queue up for a lock, and the first competes for it. If others hold the lock
-// it waits by the rules of package waiting.
+// it waits by the rules of package waiting. Readers take no votes from each other, so they queue up
+// only after a refusal.
 func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
-	key := localKey{keys: t.keys[0], outageTolerance: t.config.OutageTolerance, delay: bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))}
+	c := contender{target: t, locker: l}
+	defer c.end()
 	if t.config.Shared {
-		key.reader = t
+		c.local = new(localQueue)
+	} else if c.local, c.isHead = l.localQueues.join(ctx, t.localKey(), l.ops.Closing.Done()); !c.isHead {
+		return nil, l.gaveUp(ctx, t, c.local, nil)
 	}
-	if len(t.keys) > 1 {
-		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
-	}
-	local, first := l.localQueues.join(ctx, key, l.ops.Closing.Done())
-	defer t.learnFrom(local)
-	if !first {
-		return nil, l.gaveUp(ctx, t, local, nil)
-	}
-	defer l.localQueues.leave(key, local)
-
-	c := contender{target: t, locker: l, local: local}
 	c.policy = waiting.Waiter{
 		MinDelay: t.config.MinDelay, MaxDelay: t.config.MaxDelay,
 		AlwaysPoll: t.config.Compat.SteadyDelay, Random: rand.N[time.Duration], Role: t.role(),
 	}
-	defer c.end()
 	c.begin(ctx)
 	for attempt := 1; ; attempt++ {
 		k, err := c.compete(ctx)
+		t.hasTurn = false
 		if k == nil {
 			return nil, err
 		}
@@ -56,18 +47,21 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 		}
 		failed := err.(*QuorumError) //nolint:errorlint // conclude returns no other
 		if failed.Ended == nil || failed.quorumReplied() {
-			local.asking.Store(0)
+			c.local.asking.Store(0)
 		}
 		if failed.Ended != nil {
-			return nil, l.gaveUp(ctx, t, local, failed)
+			return nil, l.gaveUp(ctx, t, c.local, failed)
 		}
 		c.last = failed
-		local.note(failed, l.now())
+		c.local.note(failed, l.now())
 		switch {
 		case c.exhausted(), attempt == t.config.MaxAttempts:
 			return nil, failed.clone()
 		case failed.is(ErrTaken):
 			l.pacer.reachedQuorum()
+			if !c.isHead && c.waitedBehindReader(ctx) {
+				continue
+			}
 			c.met = true
 			c.awaitTurn(ctx, c.nameToQueueFor(), refusedEvent(failed, l.now()-k.attempt.began))
 		case failed.Pause > 0:
@@ -157,7 +151,8 @@ func (l *Locker) attemptOnce(ctx context.Context, t *target) (*Lock, error) {
 type contender struct {
 	*target
 	locker *Locker
-	local  *localQueue
+	local  *localQueue // a private one while a reader is not the head
+	isHead bool
 	waiter *waiter      // nil until the caller has to wait
 	bar    *time.Ticker // nil unless the caller keeps new readers out
 
@@ -186,7 +181,6 @@ func (c *contender) compete(ctx context.Context) (*Lock, error) {
 		select {
 		case l.competing <- struct{}{}:
 			defer func() { <-l.competing }() // even if an adapter's function panics
-			c.hasTurn = c.policy.HasTurn()
 			return l.attempt(ctx, c.target)
 		case <-ctx.Done():
 		case <-l.ops.Closing.Done():
@@ -209,18 +203,25 @@ func (c *contender) won(k *Lock) {
 	c.acquired = true
 }
 
-// end leaves the queue, and notes that others want the lock.
+// end leaves the queues, and notes that others want the lock.
 func (c *contender) end() {
 	if c.waiter != nil {
-		c.letReadersIn()
 		if c.policy.MustLeave(c.acquired) {
 			c.locker.queues.leave(c.waiter)
 		}
+		c.letReadersIn()
 		c.locker.wakeups.forget(c.waiter.number)
 	}
 	if c.met {
 		c.locker.queues.markContended(c.wanted)
 	}
+	if c.isHead {
+		if c.acquired && c.config.Shared {
+			c.locker.localQueues.admit(c.localKey(), c.local)
+		}
+		c.locker.localQueues.leave(c.localKey(), c.local)
+	}
+	c.learnFrom(c.local)
 }
 
 // heldBy is the error of callers who give up before they have asked all nodes: others hold the lock or come first.

@@ -63,7 +63,7 @@ func Bar(key, writer string, ttl time.Duration) *Call {
 	return newCall(turns, withSideKeys([]string{key}, writersPrefix), writer, milliseconds(ttl))
 }
 
-// Unbar ends a [Bar]. If it was the last one and readers hold the key, it also does what [Admit] does.
+// Unbar ends a [Bar]. If readers hold the key, it admits those that no other writer precedes.
 func Unbar(key, writer string) *Call {
 	call := admitting(key, writer)
 	call.Bare = Bar(key, writer, 0)

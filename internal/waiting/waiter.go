@@ -146,6 +146,8 @@ func (w *Waiter) joined(p Place, v View) Step {
 		return w.sleep(v, w.retryDelay(v), Try)
 	case p.Shared && w.Role == Reader: // admit
 		return w.besideReaders(p, v)
+	case p.Shared && p.Ahead == 0 && min(w.backoff(v), w.untilExpiry(p, v)) > BarEvery: // expiry
+		return w.sleep(v, max(BarEvery, v.MinSleep), Join)
 	case p.Ahead == 0: // backoff
 		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
 	}

@@ -9,11 +9,12 @@ local barred = KEYS[3] and redis.call('PTTL', KEYS[3]) or 0
 if barred > 0 and not (shared and remaining(token) > 0) then return {barred, 2, 1} end
 
 local ttl = tonumber(ARGV[2])
+-- The readers of a lock that was broken must not come back. DEL alone would let a full node grant.
+if not shared and redis.call('EXISTS', readers) == 1 then redis.call('DEL', readers) end
+prolong(token, ttl) -- first, so that a failure leaves no marker that nobody can release
 if not shared then
   if not redis.call('SET', key, SHARED_MARKER, 'NX', 'PX', ttl) then return {0, '', 1} end
-  redis.call('DEL', readers) -- Those of a lock that was broken must not come back.
 elseif redis.call('PTTL', key) < ttl then
   redis.call('PEXPIRE', key, ttl)
 end
-prolong(token, ttl)
 return 0

@@ -9,25 +9,27 @@
 --
 -- A reader, or the last writer that gives up, admits all readers in the queue. The writers there
 -- get the same message and keep their places: it tells them to keep further readers out. The claim
--- counts the readers whose releases the next writer waits for.
+-- counts the readers whose releases the next writer waits for. Any other writer that gives up
+-- admits only the readers ahead of all remaining writers.
 
 local writers, queue, writer, ttl = KEYS[2], KEYS[3], ARGV[1], tonumber(ARGV[2])
 if writer ~= '' then
-  local time = redis.call('TIME')
-  local now = time[1] * 1000 + math.floor(time[2] / 1000)
+  local time = redis.pcall('TIME') -- Without it, dead writers expire only with the whole set.
+  local now = time.err and 0 or time[1] * 1000 + math.floor(time[2] / 1000)
   redis.call('ZREM', writers, writer)
   redis.call('ZREMRANGEBYSCORE', writers, 0, now)
   if ttl > 0 then
     redis.call('ZADD', writers, now + ttl, writer)
     redis.call('PEXPIRE', writers, ttl)
   end
-  if redis.call('EXISTS', writers) == 1 or redis.call('GET', KEYS[1]) ~= SHARED_MARKER then return 0 end
+  if ttl > 0 or redis.call('GET', KEYS[1]) ~= SHARED_MARKER then return 0 end
 end
 if not queue then return 0 end
 
-local admitted, time = 0, 1
-for _, waiter in ipairs(redis.call('ZRANGE', queue, 0, 9999)) do
+local admitted, time, barred = 0, 1, writer ~= '' and redis.call('EXISTS', writers) == 1
+for _, waiter in ipairs(redis.call('ZRANGE', queue, 0, barred and 63 or 9999)) do
   local process, number, reader, needs = string.match(waiter, '^([^%s-]%S*) (%d+(r?)) (%d+)$')
+  if barred and reader ~= 'r' then break end
   if process and redis.call('PUBLISH', 'redlock:call:' .. process, number .. ' shared') > 0 and reader == 'r' then
     redis.call('ZREM', queue, waiter)
     admitted, time = admitted + 1, math.max(time, tonumber(needs))
