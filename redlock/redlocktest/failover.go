@@ -1,6 +1,7 @@
 package redlocktest
 
 import (
+	"slices"
 	"strconv"
 	"time"
 )
@@ -10,8 +11,8 @@ type replica map[string]replicatedKey
 
 type replicatedKey struct {
 	value   string
-	members map[string]float64 // nil for a string
-	expires time.Time          // zero: never
+	members map[string]string // with their scores; none for a string
+	expires time.Time         // zero: never
 }
 
 // StopReplication makes the node's replica fall behind: the next [Node.FailOver] loses all writes
@@ -25,12 +26,15 @@ func (n *Node) StopReplication() {
 	n.lagging = replica{}
 	for _, key := range n.Keys() {
 		value, _, isString := n.Get(key)
-		members, _ := n.engine().SortedSet(key) // There are none in a key of another type.
-		k := replicatedKey{value: value, members: members}
+		k := replicatedKey{value: value, members: map[string]string{}}
+		pairs, _ := n.do([]string{"ZRANGE", key, "0", "-1", "WITHSCORES"}).([]any)
+		for pair := range slices.Chunk(pairs, 2) {
+			k.members[pair[0].(string)] = pair[1].(string)
+		}
 		if ms, _ := n.do([]string{"PTTL", key}).(int); ms != -1 {
 			k.expires = time.Now().Add(time.Duration(ms) * time.Millisecond)
 		}
-		if isString || len(members) > 0 {
+		if isString || len(k.members) > 0 {
 			n.lagging[key] = k
 		}
 	}
@@ -41,7 +45,7 @@ func (n *Node) restore(key string, k replicatedKey) {
 		n.Set(key, k.value, 0)
 	}
 	for member, score := range k.members {
-		n.do([]string{"ZADD", key, strconv.FormatFloat(score, 'f', -1, 64), member})
+		n.do([]string{"ZADD", key, score, member})
 	}
 	if !k.expires.IsZero() {
 		left := time.Until(k.expires) + time.Millisecond - 1
