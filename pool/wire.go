@@ -22,6 +22,8 @@ type wire struct {
 	read    int           // bytes so far; used by the reader only
 	timed   bool          // a read deadline is set; used by the reader only
 	out     *bufio.Writer // after gather; used by the writer only
+	ahead   readAhead     // used by the reader only
+	taken   int           // how many of framing.replies were received; used by the reader only
 }
 
 func (w *wire) Write(p []byte) (int, error) {
@@ -55,8 +57,20 @@ func (w *wire) flush() error {
 }
 
 func (w *wire) Read(p []byte) (int, error) {
+	if len(w.ahead.data) > 0 {
+		n := copy(p, w.ahead.data)
+		w.ahead.data = w.ahead.data[n:]
+		return n, nil
+	}
+	if w.ahead.err != nil {
+		return 0, w.ahead.err
+	}
 	// First let those run who have their replies: they write, and one system call reads several answers.
 	runtime.Gosched()
+	return w.readChecked(p)
+}
+
+func (w *wire) readChecked(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
 	w.read += n
 	if n > 0 {
@@ -127,7 +141,10 @@ type framing struct {
 	cluster bool // the higher limits apply
 
 	elements, bytes int // of the current reply, by the headers so far
+	replies         int // that are complete
 }
+
+func (f *framing) betweenReplies() bool { return len(f.line) == 0 && f.skip == 0 && f.depth == 0 }
 
 func (f *framing) check(p []byte) error {
 	for len(p) > 0 {
@@ -206,4 +223,5 @@ func (f *framing) element() {
 		f.depth--
 	}
 	f.elements, f.bytes = 0, 0
+	f.replies++
 }

@@ -99,6 +99,7 @@ func (p *Pool) writeLocked(l *link) {
 // takeBatchLocked moves calls that wait into the batch, and into flight.
 func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.batch = l.batch[:0]
+	l.readSide.recallLocked()
 	now := p.config.Clock.Elapsed()
 	if l.late == 0 {
 		p.window.forget(now)

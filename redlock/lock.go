@@ -65,6 +65,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 type outbox struct {
 	queued    lease.Set // the nodes for which something is queued
 	last      lease.Set // those of them that are to get it last
+	awaited   bool      // the goroutine of this step goes on to wait for the replies
 	lost      error     // a loss to be logged
 	events    []Event
 	notifying int             // events that Release waits for
@@ -237,11 +238,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	k.out = outbox{}
 	k.mu.Unlock()
 
-	for _, nodes := range []lease.Set{out.queued &^ out.last, out.queued & out.last} {
-		for node := range nodes.All {
-			k.routes[node].Flush()
-		}
-	}
+	k.flush(&out)
 	for _, e := range out.events {
 		k.locker.notify(k.caller, e)
 	}
@@ -260,6 +257,20 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	k.locker.cleanup.next(out.toClean...)
 	for node := range out.duplicate.All {
 		k.routes[node].Reconnect()
+	}
+}
+
+// flush sends what a step has queued. With one node a caller may read the reply itself, unless the
+// events of that reply would overtake those of the step.
+func (k *Lock) flush(out *outbox) {
+	if out.awaited && out.queued != 0 && len(k.locker.nodes) == 1 && len(out.events) == 0 {
+		k.routes[0].FlushAndRead()
+		return
+	}
+	for _, nodes := range []lease.Set{out.queued &^ out.last, out.queued & out.last} {
+		for node := range nodes.All {
+			k.routes[node].Flush()
+		}
 	}
 }
 

@@ -116,6 +116,11 @@ func (l *Locker) interrupted(ctx context.Context, t *target, last *QuorumError) 
 // await returns when one of the channels says so, or when ctx ends or the Locker is closed.
 func (l *Locker) await(ctx context.Context, done <-chan struct{}, timeout <-chan time.Time) {
 	select {
+	case <-done: // This is much cheaper than the select below.
+		return
+	default:
+	}
+	select {
 	case <-done:
 	case <-timeout:
 	case <-ctx.Done():

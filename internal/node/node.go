@@ -34,6 +34,7 @@ type Route interface {
 	Start(pool.Call)
 	Enqueue(pool.Call) error
 	Flush()
+	FlushAndRead()
 	Stat() pool.Stat
 	Reconnect()
 }

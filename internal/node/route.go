@@ -62,6 +62,7 @@ func (r *route) server() *pool.Pool {
 }
 
 func (r *route) Flush()          { r.server().Flush() }
+func (r *route) FlushAndRead()   { r.server().FlushAndRead() }
 func (r *route) Stat() pool.Stat { return r.server().Stat() }
 func (r *route) Reconnect()      { r.server().Reconnect() }
 

@@ -1,0 +1,165 @@
+package pool
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"os"
+	"syscall"
+	"time"
+)
+
+// On a nearby server, passing a reply from one goroutine to another takes a good part of the round
+// trip. So a caller that is alone reads its own reply, by this rule:
+//
+//	The link's goroutine owns the read side, and may leave it vacant only while nothing is in
+//	flight. Whoever sends next either borrows it for one reply, or recalls the goroutine.
+//
+// The borrower keeps the read side until it has delivered that reply, so replies stay in order.
+// Anything but one prompt and complete reply is left to the goroutine.
+
+const (
+	// maxBorrow is how long a caller waits at the socket, where it cannot notice a cancellation.
+	maxBorrow = 2 * time.Millisecond
+	// maxVacancy is how long the goroutine stays away from an unused connection, at most. It then
+	// notices again when the server closes it.
+	maxVacancy = 20 * time.Millisecond
+)
+
+type readOwner uint8
+
+const (
+	ownedByGoroutine readOwner = iota
+	vacant
+	borrowed
+)
+
+// readSide says who reads a link. Pool.mu guards it.
+type readSide struct {
+	owner    readOwner
+	wanted   bool          // a lone caller has come since the goroutine last looked
+	recalled chan struct{} // closed when the goroutine is the owner again
+	deadline time.Time     // of the connection; used by the owner only
+}
+
+// FlushAndRead is [Pool.Flush] for a caller that has nothing to do but wait for its one call. It may
+// read and deliver the reply itself, and block for about two milliseconds. It is for package redlock.
+func (p *Pool) FlushAndRead() {
+	l := p.borrow()
+	p.Flush()
+	if l == nil {
+		return
+	}
+	received := false
+	defer func() { p.giveBack(l, received) }()
+	received = l.awaitReply() && p.readReply(l) && l.wire.consumed()
+}
+
+// borrow returns the link if the caller has got its read side.
+func (p *Pool) borrow() *link {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.link
+	if l == nil {
+		return nil
+	}
+	alone := p.flight.len() == 0 && p.waiting.len() == 1
+	l.readSide.wanted = alone && p.roundTrip < maxBorrow/2 && l.wire != nil && hasDeadlines(l.wire.Conn)
+	if !l.readSide.wanted || l.readSide.owner != vacant {
+		return nil
+	}
+	l.readSide.owner = borrowed
+	return l
+}
+
+// hasDeadlines reports whether a read is known to end at its deadline, and to leave the connection
+// usable. A tunnel may do neither.
+func hasDeadlines(conn net.Conn) bool {
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		conn = encrypted.NetConn()
+	}
+	_, isSocket := conn.(syscall.Conn)
+	return isSocket
+}
+
+// awaitReply reports whether a reply can be received without blocking.
+func (l *link) awaitReply() bool {
+	w := l.wire
+	if now := time.Now(); l.readSide.deadline.Sub(now) < maxBorrow/2 { //nolint:forbidigo // a socket's deadline is a wall time
+		l.readSide.deadline = now.Add(maxBorrow)
+		if w.Conn.SetReadDeadline(l.readSide.deadline) != nil {
+			l.readSide.deadline = time.Time{}
+			return false
+		}
+	}
+	n, err := w.readChecked(w.ahead.buffer[:])
+	w.ahead.data = w.ahead.buffer[:n]
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		w.ahead.err = err
+	}
+	return err == nil && w.framing.replies > w.taken
+}
+
+func (p *Pool) giveBack(l *link, received bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l.readSide.owner = vacant
+	if !received || p.link != l || p.flight.len() > 0 {
+		l.readSide.recallLocked()
+	}
+}
+
+// recallLocked ends a vacancy. It is called when a call is sent, and when the link ends.
+func (s *readSide) recallLocked() {
+	if s.owner == vacant {
+		s.owner = ownedByGoroutine
+		close(s.recalled)
+	}
+}
+
+// lend leaves the read side vacant if a caller wants it and the rule allows it. It returns when the
+// link's goroutine, which calls it, is the owner again.
+func (p *Pool) lend(l *link) {
+	if !l.wire.consumed() {
+		return
+	}
+	s := &l.readSide
+	p.mu.Lock()
+	if !s.wanted || p.link != l || p.flight.len() > 0 {
+		p.mu.Unlock()
+		return
+	}
+	recalled := make(chan struct{})
+	*s = readSide{owner: vacant, recalled: recalled}
+	p.mu.Unlock()
+
+	look := time.NewTicker(maxVacancy / 2)
+	defer look.Stop()
+	for {
+		select {
+		case <-recalled:
+			_ = l.wire.Conn.SetReadDeadline(time.Time{}) // If this fails, so does the next read.
+			return
+		case <-look.C:
+			p.mu.Lock()
+			if !s.wanted {
+				s.recallLocked()
+			}
+			s.wanted = false
+			p.mu.Unlock()
+		}
+	}
+}
+
+// readAhead is what a borrower has read from the connection, and redigo has not seen yet.
+type readAhead struct {
+	buffer [256]byte
+	data   []byte
+	err    error // follows the data
+}
+
+// consumed reports whether every byte so far belongs to a reply that was received. Otherwise the
+// server has said something unasked, which must not be taken for the next call's reply.
+func (w *wire) consumed() bool {
+	return w != nil && w.framing.replies == w.taken && w.framing.betweenReplies()
+}
