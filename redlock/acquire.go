@@ -54,21 +54,23 @@ func checkToken(chosen string) error {
 	return nil
 }
 
-// settleAttemptLocked returns the attempt if the lease has decided it.
-func (k *Lock) settleAttemptLocked() *request {
+// settleAttemptLocked returns the attempt's done channel if the lease has decided it.
+func (k *Lock) settleAttemptLocked() chan struct{} {
 	a := k.attempt
 	if a.settled || k.lease.Phase < lease.Held {
 		return nil
 	}
 	a.settled = true
-	return a
+	return a.done
 }
 
 // ask sends the first command of a lock. It returns when the outcome is certain, or when it
 // would come too late: the TTL may be shorter than the node timeout.
 func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
+	done := make(chan struct{})
 	k.step(func(now time.Duration) {
 		k.attempt = k.newRequest(op, now)
+		k.attempt.done = done
 		k.sendLocked(now, first(now))
 		k.out.awaited = true
 	})
@@ -76,7 +78,7 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {
 		tooLate = time.After(useful)
 	}
-	k.locker.await(ctx, k.attempt.done, tooLate)
+	k.locker.await(ctx, done, tooLate)
 }
 
 // conclude decides whether the caller gets the lock, and returns why not. Then the attempt is cleaned
@@ -88,7 +90,7 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 	// A caller whose ctx has ended gets no lock, even if it was won in the same
 	// moment: the caller may ignore the result, and releasing is safe.
 	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.config.MinValidity, 1) {
-		k.held = true
+		k.held, k.attempt.done = true, nil
 		k.drawIntervalLocked()
 		k.sendLocked(now, k.lease.Accept(now))
 		k.settleAndUnlock(now)

@@ -251,14 +251,20 @@ func (c *cleanup) release(o *leftover) {
 	})
 }
 
+// doubt describes a node's last command that sets keys and was lost with its connection.
+type doubt struct {
+	server uint64        // 0: unknown
+	until  time.Duration // after that, the node will not execute it any more
+}
+
 // endDoubtsLocked tells the lease which nodes will not execute commands that were lost: they are other servers by now,
 // or have had ample time.
 func (k *Lock) endDoubtsLocked(now time.Duration, nodes lease.Set) {
 	for node := range nodes.All {
-		doubt := k.inDoubt[node]
-		if k.lease.Nodes[node].Keys != lease.Late || doubt.underWay > 0 {
+		if k.lease.Nodes[node].Keys != lease.Late || k.underWay[node] > 0 {
 			continue
 		}
+		doubt := k.doubts[node]
 		server := k.routes[node].Stat().Identity.Server
 		replaced := server != 0 && doubt.server != 0 && server != doubt.server
 		if replaced || now >= doubt.until {

@@ -43,16 +43,13 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	release *request // the first
 	renewals
 
-	held     bool                     // the attempt has won, and nothing has ended the lock
-	ended    error                    // why the lock ended; nil before
-	observed bool                     // the observer was told that a caller has the lock
-	left     time.Duration            // the validity when it was released
-	timer    *time.Timer              // fires at the next moment that matters, or earlier, if anybody cares
-	inDoubt  [lease.MaxNodes]struct { // the last command that sets keys and was lost with its connection
-		server   uint64        // 0: unknown
-		until    time.Duration // after that, the node will not execute it any more
-		underWay int           // how many other commands have no result yet
-	}
+	held     bool                   // the attempt has won, and nothing has ended the lock
+	ended    error                  // why the lock ended; nil before
+	observed bool                   // the observer was told that a caller has the lock
+	left     time.Duration          // the validity when it was released
+	timer    *time.Timer            // fires at the next moment that matters, or earlier, if anybody cares
+	underWay [lease.MaxNodes]int32  // how many commands have no result yet
+	doubts   *[lease.MaxNodes]doubt // nil until a node's keys are [lease.Late]
 
 	waited    time.Duration // for others, before the attempt; 0: there were none
 	waitedFor string        // the key that they had or wanted
@@ -232,7 +229,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	if k.held && k.lease.Phase == lease.Ended {
 		k.endLocked(now, cmp.Or(k.renewal, k.attempt).lossLocked())
 	}
-	settled := [...]*request{k.settleAttemptLocked(), k.settleRenewalLocked(now), k.settleReleaseLocked(now)}
+	settled := [...]chan struct{}{k.settleAttemptLocked(), k.settleRenewalLocked(now), k.settleReleaseLocked(now)}
 	k.armLocked(now)
 	out := k.out
 	k.out = outbox{}
@@ -249,9 +246,9 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 		k.locker.config.Logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
 		k.locker.reports.Done()
 	}
-	for _, r := range settled {
-		if r != nil {
-			close(r.done)
+	for _, done := range settled {
+		if done != nil {
+			close(done)
 		}
 	}
 	k.locker.cleanup.next(out.toClean...)

@@ -94,7 +94,7 @@ func (k *Lock) deleteLocked(now, keep time.Duration) {
 func (k *Lock) releaseRequestLocked(now time.Duration, c lease.Command) *request {
 	r := k.newRequest("release", now)
 	if k.release == nil {
-		k.release = r
+		k.release, r.done = r, make(chan struct{})
 		r.presume(c.To, ballot{vote: VoteRefused, err: errMissing})
 	}
 	return r
@@ -133,8 +133,8 @@ func (k *Lock) releaseAnsweredLocked(now time.Duration, r *request, node int, a 
 	k.locker.cleanup.answered(k, node, now, a.Result)
 }
 
-// settleReleaseLocked returns the release if its outcome has become certain.
-func (k *Lock) settleReleaseLocked(now time.Duration) *request {
+// settleReleaseLocked returns the release's done channel if its outcome has become certain.
+func (k *Lock) settleReleaseLocked(now time.Duration) chan struct{} {
 	r := k.release
 	if r == nil || r.settled || !r.tallyLocked().Certain() {
 		return nil
@@ -151,7 +151,7 @@ func (k *Lock) settleReleaseLocked(now time.Duration) *request {
 			Names: k.names, Shared: k.config.Shared, Held: r.began - k.attempt.began, Validity: k.left, Took: now - r.began, Votes: r.votesLocked(), Err: r.err,
 		})
 	}
-	return r
+	return r.done
 }
 
 func (k *Lock) releaseOutcomeLocked(t lease.Tally) error {

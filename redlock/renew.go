@@ -38,6 +38,9 @@ func (k *Lock) Renew(ctx context.Context) error {
 	k.step(func(now time.Duration) {
 		if err = k.ended; err == nil {
 			r, k.out.awaited = k.renewLocked(now), true
+			if r.done == nil {
+				r.done = make(chan struct{})
+			}
 		}
 	})
 	if err != nil {
@@ -86,7 +89,7 @@ func (k *Lock) tick() {
 func (k *Lock) awaitsRepliesLocked() bool {
 	idle := 0
 	for node := range k.locker.nodes {
-		if k.inDoubt[node].underWay == 0 {
+		if k.underWay[node] == 0 {
 			idle++
 		}
 	}
@@ -117,10 +120,10 @@ func (k *Lock) scheduleLocked() {
 // retriesPerTTL is how many renewals that fail at once fit into a TTL, at most; half as many do at least.
 const retriesPerTTL = 40
 
-// settleRenewalLocked returns the renewal if its outcome has become certain. It has succeeded when a quorum has
-// promised to keep the keys for a TTL from its beginning. Any reply can move the deadline, so it
+// settleRenewalLocked returns the renewal's done channel if its outcome has become certain. It has succeeded when a
+// quorum has promised to keep the keys for a TTL from its beginning. Any reply can move the deadline, so it
 // also schedules what comes next.
-func (k *Lock) settleRenewalLocked(now time.Duration) *request {
+func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 	defer k.scheduleLocked()
 	k.scheduleSpreadLocked()
 	r := k.renewal
@@ -144,15 +147,15 @@ func (k *Lock) settleRenewalLocked(now time.Duration) *request {
 	if len(k.locker.config.Observers) > 0 {
 		k.observeLocked(RenewDone{Names: k.names, Shared: k.config.Shared, Took: now - r.began, Validity: k.validityLocked(now), Votes: r.votesLocked(), Err: r.err})
 	}
-	return r
+	return r.done
 }
 
 // lossLocked returns why the lock has ended although its deadline has not passed:
 // no quorum is known to keep the keys any more. A renewal finds that out, or a late reply.
 func (r *request) lossLocked() error {
 	kind := LossDeleted
-	for i := range r.votes {
-		if r.votes[i].err == errOther { //nolint:errorlint // it is one of ours
+	for i := range r.lock.lease.Size {
+		if r.votes.get(i).err == errOther { //nolint:errorlint // it is one of ours
 			kind = LossStolen
 		}
 	}

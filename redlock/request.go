@@ -22,35 +22,28 @@ type request struct {
 	queueNodes  lease.Set
 	queueScript *scripts.Call
 
-	done chan struct{} // closed when the outcome is certain
+	done chan struct{} // closed when the outcome is certain; nil while nobody may wait for that
 	err  error         // the outcome; set before done is closed
 
 	began time.Duration
 
 	// Guarded by the lock's mutex.
-	votes    [lease.MaxNodes]ballot // by node
+	votes    ballots
 	refusals []scripts.Acquired
 	stale    bool          // of an attempt: one of its votes was lost on a stale connection
 	settled  bool          // the outcome is certain
 	complete chan struct{} // closed when every node has voted; made by awaitRest
 }
 
-// ballot is what one node contributes to a request; see [NodeError].
-type ballot struct {
-	vote Vote
-	took time.Duration
-	err  error
-}
-
 func (k *Lock) newRequest(op string, now time.Duration) *request {
-	return &request{lock: k, op: op, began: now, done: make(chan struct{})}
+	return &request{lock: k, op: op, began: now}
 }
 
 // presume sets the votes of the nodes that are not asked.
 func (r *request) presume(asked lease.Set, b ballot) {
-	for node := range r.votes {
+	for node := range r.lock.lease.Size {
 		if !asked.Has(node) {
-			r.votes[node] = b
+			r.votes.set(node, b)
 		}
 	}
 }
@@ -65,12 +58,15 @@ func (r *request) Deliver(node int, result pool.Result) {
 		answer.Server = result.Server
 	}
 	r.lock.step(func(now time.Duration) {
-		doubt := &r.lock.inDoubt[node]
-		doubt.underWay--
+		k := r.lock
+		k.underWay[node]--
 		if op := r.command.Op; answer.Result == lease.Unknown && (op == lease.Acquire || op == lease.Refill) {
-			doubt.server, doubt.until = result.Server, now+max(r.lock.lease.TTL, maxDoubt)
-		} else if result.Sent == pool.Answered {
-			doubt.until = min(doubt.until, now+r.lock.lease.TTL) // it replies again, and a TTL is ample time
+			if k.doubts == nil {
+				k.doubts = new([lease.MaxNodes]doubt)
+			}
+			k.doubts[node] = doubt{server: result.Server, until: now + max(k.lease.TTL, maxDoubt)}
+		} else if k.doubts != nil && result.Sent == pool.Answered {
+			k.doubts[node].until = min(k.doubts[node].until, now+k.lease.TTL) // it replies again, and a TTL is ample time
 		}
 		r.answerLocked(now, node, answer)
 	})
@@ -82,7 +78,7 @@ func (r *request) Late(node int) { r.stopWaiting(node, pool.ErrTimeout) }
 func (r *request) stopWaiting(node int, why error) {
 	k := r.lock
 	k.step(func(now time.Duration) {
-		if r.votes[node].vote != VotePending {
+		if r.votes.vote[node] != VotePending {
 			return // it has voted
 		}
 		r.voteLocked(now, node, VoteUnknown, why)
@@ -91,7 +87,7 @@ func (r *request) stopWaiting(node int, why error) {
 }
 
 func (r *request) voteLocked(now time.Duration, node int, vote Vote, err error) {
-	r.votes[node] = ballot{vote, now - r.began, err}
+	r.votes.set(node, ballot{vote, now - r.began, err})
 	if r.complete != nil && r.tallyLocked().Outstanding() == 0 {
 		close(r.complete)
 		r.complete = nil
@@ -141,6 +137,7 @@ func (k *Lock) sendLocked(now time.Duration, c lease.Command) {
 	}
 	r := k.requestLocked(now, c)
 	unsent := k.enqueueLocked(r, c)
+	r.script, r.queueScript = nil, nil // A held lock keeps its requests, which need these no more.
 	k.out.queued |= c.To
 	k.out.last = r.queueNodes // so whom they call usually finds the other nodes free
 	for node, err := range unsent {
@@ -172,7 +169,7 @@ func (k *Lock) enqueueLocked(r *request, c lease.Command) (unsent [lease.MaxNode
 			unsent[node] = k.routes[node].Enqueue(pool.Call{Script: script, To: r, Node: node, Began: c.At, Once: once})
 		}
 		if unsent[node] == nil {
-			k.inDoubt[node].underWay++
+			k.underWay[node]++
 		}
 	}
 	return unsent
@@ -217,7 +214,7 @@ func (r *request) wait(ctx context.Context, stop <-chan struct{}) error {
 func (r *request) tallyLocked() lease.Tally {
 	t := lease.Tally{Nodes: r.lock.lease.Size}
 	for i := range t.Nodes {
-		switch r.votes[i].vote {
+		switch r.votes.vote[i] {
 		case VoteGranted:
 			t.Granted++
 		case VoteRefused:
@@ -240,7 +237,7 @@ func (r *request) tally() lease.Tally {
 func (r *request) votesLocked() []NodeError {
 	votes := make([]NodeError, r.lock.lease.Size)
 	for node := range votes {
-		b := r.votes[node]
+		b := r.votes.get(node)
 		if b.vote == VotePending || b.err == errPending || b.err == pool.ErrUnwanted { //nolint:errorlint // they are ours
 			b.vote, b.err = VotePending, errPending
 		}

@@ -93,7 +93,7 @@ func (k *Lock) readyToSpreadLocked() bool {
 	}
 	var ready lease.Set
 	for node, route := range k.routes[:k.lease.Size] {
-		if k.inDoubt[node].underWay == 0 && route.Stat().State == pool.Up {
+		if k.underWay[node] == 0 && route.Stat().State == pool.Up {
 			ready |= 1 << node
 		}
 	}

@@ -15,22 +15,51 @@
 -- All keys are read before one is written, so that a key of the wrong type fails
 -- the script before anything has changed.
 
--- The usual case takes one command. pcall: a node that is full can still say who holds the key.
-if #KEYS == 1 and ARGV[5] ~= 'again' then
-  local reply = redis.pcall('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])
-  if reply and reply.ok then return 0 end
+local token, n, only = ARGV[1], #KEYS, ARGV[5]
+
+-- The number is larger than the counters, and at least this node's time in
+-- microseconds. So numbers still grow after a counter was lost, or came back from an
+-- old snapshot. The time is in whole seconds, so that nodes whose clocks differ a
+-- little agree. It is 2^52 at most: a wrong clock must not use up the numbers.
+--
+-- A Lua number is exact below 2^53 only; a counter there would stop growing.
+-- A counter is digits and nothing else: Lua takes nan for a number, too, which
+-- is smaller than none and would be overwritten.
+local fence, counter, failure = 0, nil, nil
+if ARGV[3] and ARGV[3] ~= '0' then
+  n = n / 2
+  local now = redis.pcall('TIME')
+  failure = now.err and now.err .. ' (fencing needs TIME in scripts)'
+  local time = (now[1] or 0) * 1000000
+  fence = math.max(ARGV[3] + 0, math.min(time, 4503599627370496))
+  for i = n + 1, 2 * n do
+    local last = redis.pcall('GET', KEYS[i])
+    if last and (last.err or not string.find(last, '^%d+$')) then
+      failure = failure or last.err or 'ERR fencing counter is not a number'
+    elseif last then
+      last = tonumber(last) or math.huge
+      if last >= fence then fence = last + 1 end
+    end
+  end
+  if fence >= 9007199254740992 then failure = failure or 'ERR fencing counter is exhausted' end
+  counter = fence == time and now[1] .. '000000' or string.format('%.0f', fence) -- format is slow
 end
 
-local token, ttl, least, only = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3] or 0), ARGV[5]
-local n = #KEYS
-if least > 0 then n = n / 2 end
+-- The usual case. pcall: a node that is full can still say who holds the key.
+if n == 1 and only ~= 'again' and not failure then
+  local reply = redis.pcall('SET', KEYS[1], token, 'NX', 'PX', ARGV[2])
+  if reply and reply.ok then
+    if counter then redis.call('SET', KEYS[2], counter, 'PX', ARGV[4]) end
+    return fence
+  end
+end
 
 local held, longest, owner, kept = {}, 0, '', {}
 for i = 1, n do
   local holder = redis.call('GET', KEYS[i])
   if ARGV[6] and holder == token and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[6]) then holder = false end
   if holder == token and only ~= 'new' then
-    kept[i] = redis.call('PTTL', KEYS[i]) >= ttl
+    kept[i] = redis.call('PTTL', KEYS[i]) >= tonumber(ARGV[2])
   elseif holder or only == 'again' then
     local left = holder and redis.call('PTTL', KEYS[i]) or 0
     if left < 0 then left = math.huge end
@@ -43,30 +72,7 @@ if #held > 0 then
   if longest == math.huge then longest = -1 end
   return {longest, owner, unpack(held)}
 end
-
--- The number is larger than the counters, and at least this node's time in
--- microseconds. So numbers still grow after a counter was lost, or came back from an
--- old snapshot. The time is in whole seconds, so that nodes whose clocks differ a
--- little agree. It is 2^52 at most: a wrong clock must not use up the numbers.
---
--- A Lua number is exact below 2^53 only; a counter there would stop growing.
--- A counter is digits and nothing else: Lua takes nan for a number, too, which
--- is smaller than none and would be overwritten.
-local fence = least
-if least > 0 then
-  local now = redis.pcall('TIME')
-  if now.err then return {err = now.err .. ' (fencing needs TIME in scripts)'} end
-  fence = math.max(least, math.min(tonumber(now[1]) * 1000000, 4503599627370496))
-  for i = n + 1, 2 * n do
-    local last = redis.call('GET', KEYS[i])
-    if last then
-      if not string.find(last, '^%d+$') then return redis.error_reply('ERR fencing counter is not a number') end
-      last = tonumber(last) or math.huge
-      if last >= fence then fence = last + 1 end
-    end
-  end
-  if fence >= 9007199254740992 then return redis.error_reply('ERR fencing counter is exhausted') end
-end
+if failure then return {err = failure} end
 
 -- A free key is taken with NX, because some servers run other commands between those of a script.
 for i = 1, n do
@@ -79,10 +85,7 @@ for i = 1, n do
     return {0, '', i}
   end
 end
-if least > 0 then
-  local counter = string.format('%.0f', fence)
-  for i = n + 1, 2 * n do
-    redis.call('SET', KEYS[i], counter, 'PX', ARGV[4])
-  end
+for i = n + 1, #KEYS do
+  redis.call('SET', KEYS[i], counter, 'PX', ARGV[4])
 end
 return fence
