@@ -1,0 +1,139 @@
+package pool_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// socket makes a pipe look like a connection whose deadlines can be relied on.
+type socket struct{ net.Conn }
+
+func (socket) SyscallConn() (syscall.RawConn, error) { return nil, errors.ErrUnsupported }
+
+// loneCaller has a pool whose read side is vacant. The server waits for the test to say its replies.
+type loneCaller struct {
+	*rig
+	*box
+
+	server  *fake
+	replies chan string
+}
+
+func withLoneCaller(t *testing.T, test func(t *testing.T, c loneCaller)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := loneCaller{box: newBox(), replies: make(chan string, 8)}
+		defer close(c.replies)
+		c.server = serve(t, &fake{handle: func(int, net.Conn, []string) string { return <-c.replies }})
+		c.rig = c.server.rig(t, withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.server.dial(ctx, network, addr)
+			return socket{conn}, err
+		}))
+		for range 2 { // to connect, and to ask for the read side
+			c.ask(t, ":0\r\n")
+			quiet()
+		}
+		test(t, c)
+	})
+}
+
+// ask makes a call to which the server says reply, and returns its number.
+func (c loneCaller) ask(t *testing.T, reply string) int {
+	t.Helper()
+	c.replies <- reply
+	id := int(c.next.Add(1))
+	assert.NoError(t, c.Enqueue(pool.Call{Script: renew(), To: c.box, Node: id, Began: c.clock.Elapsed()}))
+	c.FlushAndRead()
+	return id
+}
+
+func (c loneCaller) serverSays(text string) { _, _ = io.WriteString(c.server.conn(), text) }
+
+func TestALoneCallerReadsItsOwnReply(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		c.deliver = func(int, pool.Result) { assert.Contains(t, string(debug.Stack()), "FlushAndRead") }
+		for range 20 {
+			require.Len(t, c.peek(c.ask(t, ":7\r\n")), 1)
+			time.Sleep(3 * time.Millisecond)
+		}
+	})
+}
+
+func TestACallerLeavesASlowOrLongReplyToTheGoroutine(t *testing.T) {
+	value := strings.Repeat("x", 1000)
+	reply := bulk(value)
+	for _, prompt := range []int{0, 2, 20, len(reply)} {
+		withLoneCaller(t, func(t *testing.T, c loneCaller) {
+			began := time.Now()
+			id := c.ask(t, reply[:prompt])
+			assert.LessOrEqual(t, time.Since(began), 2*time.Millisecond)
+			time.Sleep(5 * time.Millisecond)
+			c.serverSays(reply[prompt:])
+			assert.Equal(t, []byte(value), c.await(t, id).Reply)
+			assert.Equal(t, 1, c.Stat().Connects)
+		})
+	}
+}
+
+func TestACallThatDoesNotReadRecallsTheGoroutine(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		c.replies <- ":7\r\n"
+		id := c.send(c.box, renew())
+		quiet()
+		assert.Len(t, c.peek(id), 1)
+	})
+}
+
+func TestNoReplyOvertakesOneThatACallerDelivers(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		c.deliver = func(id int, _ pool.Result) {
+			if id == 3 {
+				c.ask(t, ":4\r\n")
+				quiet()
+			}
+		}
+		c.ask(t, ":3\r\n")
+		quiet()
+		assert.Equal(t, []int{1, 2, 3, 4}, c.delivered())
+	})
+}
+
+func TestAVacantConnectionThatDiesCostsNoCall(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		require.NoError(t, c.server.conn().Close())
+		assert.Equal(t, int64(7), c.await(t, c.ask(t, ":7\r\n")).Reply)
+	})
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		require.NoError(t, c.server.conn().Close())
+		time.Sleep(25 * time.Millisecond)
+		assert.Equal(t, 2, c.Stat().Connects, "without a call, the goroutine returns and notices it")
+	})
+}
+
+func TestASurplusReplyIsNotKeptForTheNextCaller(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		c.ask(t, ":1\r\n:1\r\n")
+		quiet()
+		assert.Equal(t, int64(0), c.await(t, c.ask(t, ":0\r\n")).Reply)
+	})
+}
+
+func TestCloseEndsTheReadOfACaller(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		time.AfterFunc(time.Microsecond, func() { assert.NoError(t, c.Close()) })
+		assert.ErrorIs(t, c.await(t, c.ask(t, "")).Err, pool.ErrClosed)
+	})
+}
