@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -19,8 +20,11 @@ import (
 // Anything but one prompt and complete reply is left to the goroutine.
 
 const (
-	// maxBorrow is how long a caller waits at the socket, where it cannot notice a cancellation.
-	maxBorrow = 2 * time.Millisecond
+	// nearby is the longest round trip at which borrowing pays.
+	nearby = time.Millisecond
+	// maxBorrow is how long a caller waits at the socket, where only its context can interrupt it.
+	// A deadline that is nearer than the kernel's next tick makes each wait measurably slower.
+	maxBorrow = 10 * time.Millisecond
 	// maxVacancy is how long the goroutine stays away from an unused connection, at most. It then
 	// notices again when the server closes it.
 	maxVacancy = 20 * time.Millisecond
@@ -43,8 +47,8 @@ type readSide struct {
 }
 
 // FlushAndRead is [Pool.Flush] for a caller that has nothing to do but wait for its one call. It may
-// read and deliver the reply itself, and block for about two milliseconds. It is for package redlock.
-func (p *Pool) FlushAndRead() {
+// read and deliver the reply itself, and block for 10 ms or until ctx ends. It is for package redlock.
+func (p *Pool) FlushAndRead(ctx context.Context) {
 	l := p.borrow()
 	p.Flush()
 	if l == nil {
@@ -52,7 +56,7 @@ func (p *Pool) FlushAndRead() {
 	}
 	received := false
 	defer func() { p.giveBack(l, received) }()
-	received = l.awaitReply() && p.readReply(l) && l.wire.consumed()
+	received = p.awaitReply(ctx, l) && p.readReply(l) && l.wire.consumed()
 }
 
 // borrow returns the link if the caller has got its read side.
@@ -64,7 +68,8 @@ func (p *Pool) borrow() *link {
 		return nil
 	}
 	alone := p.flight.len() == 0 && p.waiting.len() == 1
-	l.readSide.wanted = alone && p.roundTrip < maxBorrow/2 && l.wire != nil && hasDeadlines(l.wire.Conn)
+	quick := p.roundTrip < nearby && p.config.Timeout > maxBorrow
+	l.readSide.wanted = alone && quick && l.wire != nil && hasDeadlines(l.wire.Conn)
 	if !l.readSide.wanted || l.readSide.owner != vacant {
 		return nil
 	}
@@ -83,7 +88,7 @@ func hasDeadlines(conn net.Conn) bool {
 }
 
 // awaitReply reports whether a reply can be received without blocking.
-func (l *link) awaitReply() bool {
+func (p *Pool) awaitReply(ctx context.Context, l *link) bool {
 	w := l.wire
 	if now := time.Now(); l.readSide.deadline.Sub(now) < maxBorrow/2 { //nolint:forbidigo // a socket's deadline is a wall time
 		l.readSide.deadline = now.Add(maxBorrow)
@@ -92,12 +97,25 @@ func (l *link) awaitReply() bool {
 			return false
 		}
 	}
+	if ctx.Done() != nil {
+		defer context.AfterFunc(ctx, func() { p.interrupt(l) })()
+	}
 	n, err := w.readChecked(w.ahead.buffer[:])
 	w.ahead.data = w.ahead.buffer[:n]
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		w.ahead.err = err
 	}
 	return err == nil && w.framing.replies > w.taken
+}
+
+// interrupt ends the read of a borrower. If it comes late and hits the next one, that merely recalls
+// the goroutine, which clears the deadline.
+func (p *Pool) interrupt(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.readSide.owner == borrowed {
+		_ = l.wire.Conn.SetReadDeadline(time.Unix(1, 0)) // Otherwise the earlier deadline applies.
+	}
 }
 
 func (p *Pool) giveBack(l *link, received bool) {

@@ -56,7 +56,7 @@ func (c loneCaller) ask(t *testing.T, reply string) int {
 	c.replies <- reply
 	id := int(c.next.Add(1))
 	assert.NoError(t, c.Enqueue(pool.Call{Script: renew(), To: c.box, Node: id, Began: c.clock.Elapsed()}))
-	c.FlushAndRead()
+	c.FlushAndRead(t.Context())
 	return id
 }
 
@@ -79,8 +79,8 @@ func TestACallerLeavesASlowOrLongReplyToTheGoroutine(t *testing.T) {
 		withLoneCaller(t, func(t *testing.T, c loneCaller) {
 			began := time.Now()
 			id := c.ask(t, reply[:prompt])
-			assert.LessOrEqual(t, time.Since(began), 2*time.Millisecond)
-			time.Sleep(5 * time.Millisecond)
+			assert.LessOrEqual(t, time.Since(began), 10*time.Millisecond)
+			time.Sleep(15 * time.Millisecond)
 			c.serverSays(reply[prompt:])
 			assert.Equal(t, []byte(value), c.await(t, id).Reply)
 			assert.Equal(t, 1, c.Stat().Connects)
@@ -128,6 +128,20 @@ func TestASurplusReplyIsNotKeptForTheNextCaller(t *testing.T) {
 		c.ask(t, ":1\r\n:1\r\n")
 		quiet()
 		assert.Equal(t, int64(0), c.await(t, c.ask(t, ":0\r\n")).Reply)
+	})
+}
+
+func TestCancellationEndsTheReadOfACallerAtOnceAndLosesNoReply(t *testing.T) {
+	withLoneCaller(t, func(t *testing.T, c loneCaller) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Microsecond)
+		defer cancel()
+		began := time.Now()
+		require.NoError(t, c.Enqueue(pool.Call{Script: renew(), To: c.box, Began: c.clock.Elapsed()}))
+		c.FlushAndRead(ctx)
+		assert.Equal(t, time.Microsecond, time.Since(began))
+		c.replies <- ":7\r\n"
+		assert.Equal(t, int64(7), c.await(t, 0).Reply)
+		assert.Equal(t, 1, c.Stat().Connects)
 	})
 }
 

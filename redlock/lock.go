@@ -60,10 +60,10 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 
 // outbox is what is left to do when the mutex is free.
 type outbox struct {
-	queued    lease.Set // the nodes for which something is queued
-	last      lease.Set // those of them that are to get it last
-	awaited   bool      // the goroutine of this step goes on to wait for the replies
-	lost      error     // a loss to be logged
+	queued    lease.Set       // the nodes for which something is queued
+	last      lease.Set       // those of them that are to get it last
+	awaited   context.Context // set if the goroutine of this step goes on to wait for the replies
+	lost      error           // a loss to be logged
 	events    []Event
 	notifying int             // events that Release waits for
 	toClean   []*cleanupQueue // those with which the cleanup goes on
@@ -260,8 +260,8 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 // flush sends what a step has queued. With one node a caller may read the reply itself, unless the
 // events of that reply would overtake those of the step.
 func (k *Lock) flush(out *outbox) {
-	if out.awaited && out.queued != 0 && len(k.locker.nodes) == 1 && len(out.events) == 0 {
-		k.routes[0].FlushAndRead()
+	if out.awaited != nil && out.queued != 0 && len(k.locker.nodes) == 1 && len(out.events) == 0 && out.awaited.Err() == nil {
+		k.routes[0].FlushAndRead(out.awaited)
 		return
 	}
 	for _, nodes := range []lease.Set{out.queued &^ out.last, out.queued & out.last} {

@@ -26,13 +26,12 @@ import (
 func (k *Lock) Release(ctx context.Context) error {
 	open := k.locker.cleanup.expect(1)
 	defer k.locker.cleanup.end()
-	waits := ctx.Err() == nil
 	var r *request
 	var err error
 	k.step(func(now time.Duration) {
 		if open && !k.lease.Released {
 			k.releaseLocked(now)
-			k.out.awaited = waits
+			k.out.awaited = ctx
 		}
 		r, err = k.release, k.ended
 	})

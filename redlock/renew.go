@@ -37,7 +37,7 @@ func (k *Lock) Renew(ctx context.Context) error {
 	var err error
 	k.step(func(now time.Duration) {
 		if err = k.ended; err == nil {
-			r, k.out.awaited = k.renewLocked(now), true
+			r, k.out.awaited = k.renewLocked(now), ctx
 			if r.done == nil {
 				r.done = make(chan struct{})
 			}

@@ -34,7 +34,7 @@ type Route interface {
 	Start(pool.Call)
 	Enqueue(pool.Call) error
 	Flush()
-	FlushAndRead()
+	FlushAndRead(context.Context)
 	Stat() pool.Stat
 	Reconnect()
 }

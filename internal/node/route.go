@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -62,9 +63,10 @@ func (r *route) server() *pool.Pool {
 }
 
 func (r *route) Flush()          { r.server().Flush() }
-func (r *route) FlushAndRead()   { r.server().FlushAndRead() }
 func (r *route) Stat() pool.Stat { return r.server().Stat() }
 func (r *route) Reconnect()      { r.server().Reconnect() }
+
+func (r *route) FlushAndRead(ctx context.Context) { r.server().FlushAndRead(ctx) }
 
 func (r *route) Start(call pool.Call) {
 	if err := r.Enqueue(call); err != nil {
