@@ -10,9 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	// Only the peers use the library. This import keeps go test from reusing a cached result after
-	// the library has changed.
-	_ "github.com/redquorum/go-redlock/redlock"
 )
 
 // versions are those that the current code must share nodes with. Each release adds one.
@@ -34,7 +31,12 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 	for _, v := range versions {
 		t.Run(v.commit[:7], func(t *testing.T) {
 			earlier := buildPeer(t, checkout(t, v.commit))
-			for direction, r := range map[string]rollout{"upgrade": {c, earlier, current}, "rollback": {c, current, earlier}} {
+			upgrade := rollout{c, earlier, current}
+			t.Run("readers and an earlier writer exclude each other", upgrade.testReaders)
+			if v.queues {
+				t.Run("readers and an earlier writer wake each other", upgrade.testReadersWaiting)
+			}
+			for direction, r := range map[string]rollout{"upgrade": upgrade, "rollback": {c, current, earlier}} {
 				t.Run(direction, func(t *testing.T) {
 					t.Run("a holder excludes the other version", r.testExclusion)
 					t.Run("the other version resumes a lock", r.testResume)

@@ -2,9 +2,11 @@ package failover
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -24,6 +26,8 @@ var (
 )
 
 const ttl = 2 * time.Second
+
+var guard = redlock.WithFailoverGuard(ttl)
 
 func TestTheGuardKeepsOneHolderThroughRandomAccidents(t *testing.T) {
 	if testing.Short() {
@@ -68,6 +72,42 @@ func plan(random *rand.Rand, first, n int) (rounds [][]accident.Step) {
 	return rounds
 }
 
+// The clients of a team, in the order in which a contest opens them.
+const holder, rival = 1, 2
+
+// withReader returns a team in which one client reads and the others write, so that no two may overlap.
+func withReader(reader int) accident.Library {
+	opened := 0
+	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+		if opened++; opened == reader {
+			return openReader(site, ttl)
+		}
+		return accident.Redlock(guard)(site, ttl)
+	}
+}
+
+func openReader(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+	addr := strings.Join(site.Addrs, ",")
+	if site.Setup == accident.Sentinels {
+		addr = "redis+sentinel://" + addr + "/" + accident.MasterName
+	}
+	l, err := redlock.New([]string{addr}, guard, redlock.WithTTL(ttl), redlock.WithAutoRenew(true))
+	if err != nil {
+		return nil, err
+	}
+	try := func(ctx context.Context, name string) (*accident.Hold, error) {
+		k, err := l.TryAcquire(ctx, name, redlock.WithShared(true))
+		if err != nil {
+			return nil, err
+		}
+		return &accident.Hold{
+			Held:    func() bool { return k.Validity() > 0 },
+			Release: func() { _ = k.Release(context.WithoutCancel(ctx)) },
+		}, nil
+	}
+	return &accident.Client{Try: try, Close: func() { _ = l.Close() }}, nil
+}
+
 type result struct {
 	accident.Tally
 	accidents int
@@ -77,7 +117,7 @@ func (r *result) play(t *testing.T, setup accident.Setup, rounds [][]accident.St
 	rig, err := accident.NewRig(servers.For(t), setup)
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, rig.Close()) }()
-	contest := accident.NewContest(rig, ttl, accident.Redlock(redlock.WithFailoverGuard(ttl)))
+	contest := accident.NewContest(rig, ttl, accident.Redlock(guard), withReader(holder), withReader(rival))
 	defer contest.Close()
 	for i, round := range rounds {
 		var titles []string
@@ -86,12 +126,14 @@ func (r *result) play(t *testing.T, setup accident.Setup, rounds [][]accident.St
 		}
 		outcomes, err := contest.Play(t.Context(), round...)
 		require.NoError(t, err, "round %d: %q", i, titles)
-		got := outcomes[0].Tally
-		if got.TwoHolders > 0 || got.StaleFences > 0 {
-			t.Errorf("round %d: %q: %+v", i, titles, got)
+		for team, outcome := range outcomes {
+			got := outcome.Tally
+			if got.TwoHolders > 0 || got.StaleFences > 0 {
+				t.Errorf("round %d, team %d: %q: %+v", i, team, titles, got)
+			}
+			r.Add(got)
 		}
 		r.accidents += len(round)
-		r.Add(got)
 	}
 	require.NoError(t, contest.Ready(t.Context()), "after the last round")
 }

@@ -38,7 +38,8 @@ const (
 func judge(t *testing.T, r *history.Recorder) {
 	t.Helper()
 	v := r.Judge(timeLimit)
-	t.Logf("%d locks, judged: %s", r.Claims(), v.Result)
+	writers, overlapping := r.Mix()
+	t.Logf("%d locks (%d writers, %d overlapping readers), judged: %s", r.Claims(), writers, overlapping, v.Result)
 	if v.Result == porcupine.Ok && *keep == "" {
 		return
 	}
@@ -50,25 +51,45 @@ func judge(t *testing.T, r *history.Recorder) {
 	require.Equal(t, porcupine.Ok, v.Result, "two holders at once, or a fencing number that did not grow")
 }
 
+// A mix is the percentage of claims that are readers.
+type mix int
+
+const writersOnly, mostlyReaders mix = 0, 70
+
+// eventful reports whether a history has enough claims of each kind.
+func (m mix) eventful(r *history.Recorder) bool {
+	if m == writersOnly {
+		return r.Claims() >= leastHolds
+	}
+	writers, overlapping := r.Mix()
+	return min(writers, overlapping) >= leastHolds/2
+}
+
 // A contender is one client of the lock.
 type contender struct {
 	t      *testing.T
 	r      *history.Recorder
 	locker *redlock.Locker
 	client int
+	mix    mix
 }
 
 // round acquires the lock once, looks at it for a while, and ends it in one of the ways in which locks end.
 func (c contender) round(ctx context.Context, name string) {
 	waiting, cancel := context.WithTimeout(ctx, 3*ttl)
 	defer cancel()
-	renewed := rand.N(2) == 0
+	renewed, reads := rand.N(2) == 0, rand.N[mix](100) < c.mix
 	called := c.r.Now()
-	k, err := c.locker.Acquire(waiting, name, redlock.WithAutoRenew(renewed))
+	k, err := c.locker.Acquire(waiting, name, redlock.WithAutoRenew(renewed), redlock.WithShared(reads), redlock.WithFencing(!reads))
 	if err != nil {
 		return // it has nothing, whatever the nodes have: whoever gets the lock next is judged
 	}
-	hold := c.r.Acquired(c.client, name, k.FencingToken(), called)
+	var hold *history.Hold
+	if reads {
+		hold = c.r.Shared(c.client, name, called)
+	} else {
+		hold = c.r.Acquired(c.client, name, k.FencingToken(), called)
+	}
 	for range 1 + rand.N(4) {
 		if !c.look(k, hold) {
 			hold.Lost()
@@ -99,9 +120,9 @@ func (c contender) look(k *redlock.Lock, hold *history.Hold) bool {
 }
 
 // play lets clients contend while faults strike, for at least the length of a history.
-func play(t *testing.T, c *nodes.Cluster, strike func(n *nodes.Node), opts ...redlock.Option) *history.Recorder {
+func play(t *testing.T, c *nodes.Cluster, m mix, strike func(n *nodes.Node), opts ...redlock.Option) *history.Recorder {
 	r := history.New()
-	opts = append(opts, redlock.WithTTL(ttl), redlock.WithFencing(true), redlock.WithNodeTimeout(200*time.Millisecond),
+	opts = append(opts, redlock.WithTTL(ttl), redlock.WithNodeTimeout(200*time.Millisecond),
 		redlock.WithOutageTolerance(time.Minute))
 	faults, stop := 0, make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -113,17 +134,17 @@ func play(t *testing.T, c *nodes.Cluster, strike func(n *nodes.Node), opts ...re
 		t.Cleanup(func() { assert.NoError(t, l.Close()) })
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				contender{t, r, l, i}.round(ctx, fmt.Sprint("job ", i%2))
+				contender{t, r, l, i, m}.round(ctx, fmt.Sprint("job ", i%2))
 			}
 		})
 	}
 	wg.Go(func() {
 		defer close(stop)
-		for begin := time.Now(); time.Since(begin) < *length || faults < leastFaults || r.Claims() < leastHolds; faults++ {
+		for begin := time.Now(); time.Since(begin) < *length || faults < leastFaults || !m.eventful(r); faults++ {
 			strike(c.Node(rand.N(c.Len())))
 			time.Sleep(rand.N(100 * time.Millisecond))
 			if time.Since(begin) > *length+time.Minute {
-				t.Errorf("after %d faults there were %d locks only", faults, r.Claims())
+				t.Errorf("after %d faults there were %d locks, and too few of some kind", faults, r.Claims())
 				return
 			}
 		}
@@ -145,26 +166,33 @@ func long(t *testing.T) {
 // sleepy is for how long a node is down or hangs: mostly shorter than a TTL, sometimes longer.
 func sleepy() time.Duration { return rand.N(ttl + ttl/3) }
 
+func dieOrHang(n *nodes.Node) {
+	switch rand.N(3) {
+	case 0:
+		n.Kill()
+		time.Sleep(sleepy() / 4)
+		n.Start()
+	case 1:
+		n.Stop()
+		n.Start()
+	case 2:
+		n.Pause()
+		time.Sleep(sleepy())
+		n.Resume()
+	}
+}
+
+func forget(n *nodes.Node) {
+	n.RestartEmpty()
+	time.Sleep(sleepy() / 2)
+}
+
 func TestNodesThatDieAndHangLetNobodyHoldALockTwice(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := nodes.Start(t, 5, nodes.WithAOF())
 	c.Require(nodes.Killing, nodes.Stopping, nodes.Pausing)
-	judge(t, play(t, c, func(n *nodes.Node) {
-		switch rand.N(3) {
-		case 0:
-			n.Kill()
-			time.Sleep(sleepy() / 4)
-			n.Start()
-		case 1:
-			n.Stop()
-			n.Start()
-		case 2:
-			n.Pause()
-			time.Sleep(sleepy())
-			n.Resume()
-		}
-	}))
+	judge(t, play(t, c, writersOnly, dieOrHang))
 }
 
 func TestNodesThatForgetLetNobodyHoldALockTwiceUnderTheGuard(t *testing.T) {
@@ -172,10 +200,24 @@ func TestNodesThatForgetLetNobodyHoldALockTwiceUnderTheGuard(t *testing.T) {
 	t.Parallel()
 	c := nodes.Start(t, 5)
 	c.Require(nodes.Forgetting, nodes.Pausing)
-	judge(t, play(t, c, func(n *nodes.Node) {
-		n.RestartEmpty()
-		time.Sleep(sleepy() / 2)
-	}, redlock.WithRestartGuard(ttl)))
+	judge(t, play(t, c, writersOnly, forget, redlock.WithRestartGuard(ttl)))
+}
+
+func TestReadersOverlapAndAWriterOverlapsNobodyWhileNodesFail(t *testing.T) {
+	long(t)
+	t.Parallel()
+	t.Run("nodes die and hang", func(t *testing.T) {
+		t.Parallel()
+		c := nodes.Start(t, 5, nodes.WithAOF())
+		c.Require(nodes.Killing, nodes.Stopping, nodes.Pausing)
+		judge(t, play(t, c, mostlyReaders, dieOrHang))
+	})
+	t.Run("nodes forget under the guard", func(t *testing.T) {
+		t.Parallel()
+		c := nodes.Start(t, 5)
+		c.Require(nodes.Forgetting, nodes.Pausing)
+		judge(t, play(t, c, mostlyReaders, forget, redlock.WithRestartGuard(ttl)))
+	})
 }
 
 // A control. These clients leave out the NX, and so the judge must find them out; or it finds nothing.

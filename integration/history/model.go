@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -10,6 +11,7 @@ type verb string
 
 const (
 	acquire verb = "acquire" // a claim was told that it has the lock
+	share   verb = "share"   // or that it has it as a reader
 	observe verb = "observe" // it was told that it still has it
 	end     verb = "end"     // it released the lock, or its validity was over
 )
@@ -31,19 +33,28 @@ func (o operation) String() string {
 
 // state is one lock.
 type state struct {
-	holder int    // 0: nobody
-	number uint64 // of the last holder
+	holder  int    // 0: nobody
+	number  uint64 // of the last holder
+	readers []int  // sorted; states share it, so it is never changed in place
 }
 
 // step returns whether the lock allows the operation, and what becomes of it.
 func (s state) step(o operation) (bool, state) {
+	at, reads := slices.BinarySearch(s.readers, o.claim)
 	switch o.do {
 	case acquire:
-		return s.holder == 0 && o.number > s.number, state{o.claim, o.number}
+		return s.holder == 0 && len(s.readers) == 0 && o.number > s.number, state{holder: o.claim, number: o.number}
+	case share:
+		s.readers = slices.Insert(slices.Clone(s.readers), at, o.claim)
+		return s.holder == 0, s
 	case observe:
-		return s.holder == o.claim, s
+		return reads || s.holder == o.claim, s
 	case end:
-		return s.holder == o.claim, state{0, s.number}
+		if reads {
+			s.readers = slices.Delete(slices.Clone(s.readers), at, at+1)
+			return true, s
+		}
+		return s.holder == o.claim, state{number: s.number}
 	}
 	panic("history: no verb " + string(o.do))
 }
@@ -67,8 +78,12 @@ var model = porcupine.Model{
 	Step: func(s, input, _ any) (bool, any) {
 		return s.(state).step(input.(operation))
 	},
+	Equal: func(first, second any) bool {
+		a, b := first.(state), second.(state)
+		return a.holder == b.holder && a.number == b.number && slices.Equal(a.readers, b.readers)
+	},
 	DescribeOperation: func(input, _ any) string { return input.(operation).String() },
 	DescribeState: func(s any) string {
-		return fmt.Sprintf("claim %d, number %d", s.(state).holder, s.(state).number)
+		return fmt.Sprintf("claim %d, number %d, readers %v", s.(state).holder, s.(state).number, s.(state).readers)
 	},
 }

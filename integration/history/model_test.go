@@ -18,6 +18,11 @@ func TestTheJudgeAllowsOneHolderAtATimeAndGrowingNumbers(t *testing.T) {
 	got := func(s script, name string, number uint64) *history.Hold {
 		return s.Acquired(0, name, number, s.Now())
 	}
+	read := func(s script) *history.Hold {
+		h := s.Shared(0, "a", s.Now())
+		h.Valid(s.Now(), time.Hour)
+		return h
+	}
 	for _, c := range []struct {
 		name string
 		play func(s script)
@@ -81,6 +86,24 @@ func TestTheJudgeAllowsOneHolderAtATimeAndGrowingNumbers(t *testing.T) {
 			got(s, "a", 2)
 			a.Lost()
 		}, ok},
+		{"two readers, and then a writer", func(s script) {
+			a, b := read(s), read(s)
+			a.Released(s.Now(), true)
+			b.Released(s.Now(), true)
+			got(s, "a", 1)
+		}, ok},
+		{"a writer when only one of two readers has left", func(s script) {
+			a, b := read(s), read(s)
+			b.Released(s.Now(), true)
+			got(s, "a", 1)
+			a.Released(s.Now(), true)
+		}, illegal},
+		{"a reader beside a writer", func(s script) { got(s, "a", 1); read(s) }, illegal},
+		{"the same number after a reader", func(s script) {
+			got(s, "a", 1).Released(s.Now(), true)
+			read(s).Released(s.Now(), true)
+			got(s, "a", 1)
+		}, illegal},
 		{"the same number again", func(s script) {
 			a := got(s, "a", 1)
 			a.Released(s.Now(), true)
@@ -104,4 +127,19 @@ func TestTheJudgeAllowsOneHolderAtATimeAndGrowingNumbers(t *testing.T) {
 			assert.Equal(t, c.want, s.Judge(time.Minute).Result)
 		})
 	}
+}
+
+func TestReadersThatFollowOneAnotherDoNotCountAsOverlapping(t *testing.T) {
+	r := history.New()
+	r.Acquired(0, "a", 1, r.Now()).Released(r.Now(), true)
+	first := r.Shared(0, "a", r.Now())
+	first.Valid(r.Now(), time.Hour)
+	r.Shared(1, "a", r.Now()).Valid(r.Now(), time.Hour)
+	writers, overlapping := r.Mix()
+	assert.Equal(t, 1, writers)
+	assert.Zero(t, overlapping)
+
+	first.Valid(r.Now(), time.Hour)
+	_, overlapping = r.Mix()
+	assert.Equal(t, 1, overlapping)
 }

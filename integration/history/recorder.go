@@ -42,6 +42,28 @@ func (r *Recorder) Claims() int {
 	return r.claims
 }
 
+// Mix returns how many claims were writers, and how many were readers that were seen to be valid after a later
+// reader had entered. A history with readers shows little unless it has both.
+func (r *Recorder) Mix() (writers, overlapping int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	latest, joined := map[string]porcupine.Operation{}, map[int]bool{}
+	for _, op := range r.all {
+		switch o := op.Input.(operation); o.do {
+		case acquire:
+			writers++
+		case share:
+			latest[o.name] = op
+		case observe:
+			if other, ok := latest[o.name]; ok && other.Input.(operation).claim > o.claim && other.Return <= op.Call {
+				joined[o.claim] = true
+			}
+		case end:
+		}
+	}
+	return writers, len(joined)
+}
+
 // Verdict is what comes of a history.
 type Verdict struct {
 	// Result is porcupine.Ok or Illegal; or Unknown if there was not time enough, which is no pass.
@@ -77,13 +99,22 @@ type Hold struct {
 // Acquired records that the client was given the lock, for a call at that moment. That it relies on it for any time is
 // recorded by [Hold.Valid].
 func (r *Recorder) Acquired(client int, name string, number uint64, called Moment) *Hold {
+	return r.granted(client, operation{do: acquire, name: name, number: number}, called)
+}
+
+// Shared is [Recorder.Acquired] for a reader.
+func (r *Recorder) Shared(client int, name string, called Moment) *Hold {
+	return r.granted(client, operation{do: share, name: name}, called)
+}
+
+func (r *Recorder) granted(client int, o operation, called Moment) *Hold {
 	returned := r.Now()
 	r.mu.Lock()
 	r.claims++
-	claim := r.claims
+	o.claim = r.claims
 	r.mu.Unlock()
-	r.add(client, operation{acquire, name, claim, number}, called, returned)
-	return &Hold{recorder: r, client: client, name: name, claim: claim, seen: called, until: called}
+	r.add(client, o, called, returned)
+	return &Hold{recorder: r, client: client, name: o.name, claim: o.claim, seen: called, until: called}
 }
 
 func (h *Hold) record(do verb, called, returned Moment) {

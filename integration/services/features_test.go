@@ -34,6 +34,7 @@ var features = []struct {
 	{"AcquireAll", func(t *testing.T, s *service) error { return s.acquireAll(t, names...) }},
 	{"tagged AcquireAll", func(t *testing.T, s *service) error { return s.acquireAll(t, "{a}1", "{a}2") }},
 	{"waiting", tryWaiting},
+	{"shared", tryShared},
 	{"Inspect", tryInspect},
 	{"List", tryList},
 	{"check", tryCheck},
@@ -160,6 +161,25 @@ func tryWaiting(t *testing.T, s *service) error {
 	// A waiter leaves and rejoins when its round trip has changed, and a release can fall in between.
 	require.LessOrEqual(t, missed, 1, "releases that woke nobody")
 	return waiters.Wait()
+}
+
+func tryShared(t *testing.T, s *service) error {
+	l, other, shared := s.locker(t), s.locker(t), redlock.WithShared(true)
+	for _, name := range names {
+		first, err := l.TryAcquire(t.Context(), name, shared)
+		if err != nil {
+			hold(t, other, name) // A refusal leaves no key behind.
+			return err
+		}
+		second, err := other.TryAcquire(t.Context(), name, shared)
+		require.NoError(t, err)
+		require.NoError(t, second.Release(t.Context()))
+		require.NoError(t, first.Renew(t.Context()))
+		excludes(t, first, other)
+		_, err = l.TryAcquire(t.Context(), name, shared)
+		require.ErrorIs(t, err, redlock.ErrTaken)
+	}
+	return nil
 }
 
 // published returns each server's statistics of PUBLISH.
