@@ -28,6 +28,8 @@ type client struct {
 	Nodes   []string
 	Witness string
 	Prefix  string // of the keys; clients with different ones do not exclude each other
+
+	RestartGuard, FailoverGuard time.Duration
 }
 
 const (
@@ -42,6 +44,10 @@ type size struct {
 	CleanupsPending int
 }
 
+var uses = []func(context.Context, *redlock.Locker, witness){
+	oneLock, severalLocks, oneAttempt, lead, onePermit, readOrWrite, readOrWrite,
+}
+
 func playClient(text string) error {
 	var c client
 	if err := json.Unmarshal([]byte(text), &c); err != nil {
@@ -50,14 +56,15 @@ func playClient(text string) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
 	fmt.Println("ready")
-	locker, err := redlock.New(c.Nodes, redlock.WithTTL(ttl), redlock.WithFencing(true), redlock.WithRestartGuard(ttl),
+	locker, err := redlock.New(c.Nodes, redlock.WithTTL(ttl), redlock.WithFencing(true),
+		redlock.WithRestartGuard(c.RestartGuard), redlock.WithFailoverGuard(c.FailoverGuard),
 		redlock.WithNodeTimeout(250*time.Millisecond), redlock.WithOutageTolerance(time.Minute), redlock.WithOwner(c.Name), redlock.WithKeyPrefix(c.Prefix))
 	if err != nil {
 		return err
 	}
 	defer locker.Close()
 	var workers sync.WaitGroup
-	for i, work := range []func(context.Context, *redlock.Locker, witness){oneLock, severalLocks, oneAttempt, lead, onePermit} {
+	for i, work := range uses {
 		conn, err := redis.Dial("tcp", c.Witness)
 		if err != nil {
 			return err
@@ -82,7 +89,8 @@ func playClient(text string) error {
 	return nil
 }
 
-func anyName() string { return fmt.Sprint("job ", rand.N(names)) }
+func anyName() string       { return fmt.Sprint("{job} ", rand.N(names)) }
+func anySharedName() string { return fmt.Sprint("index ", rand.N(2)) }
 
 // someWork is mostly short. In a long one, many nodes can fail.
 func someWork() time.Duration {
@@ -98,6 +106,17 @@ func oneLock(ctx context.Context, l *redlock.Locker, w witness) {
 	_ = l.Do(ctx, anyName(), func(_ context.Context, lock *redlock.Lock) error {
 		return w.visit(lock, someWork())
 	}, redlock.WithMaxWait(rand.N(5*time.Second)+time.Millisecond))
+}
+
+func readOrWrite(ctx context.Context, l *redlock.Locker, w witness) {
+	reads := rand.N(5) > 0
+	_ = l.Do(ctx, anySharedName(), func(ctx context.Context, lock *redlock.Lock) error {
+		err := w.visit(lock, someWork())
+		for err == nil && ctx.Err() == nil && rand.N(3) == 0 { // The witness learns of renewals.
+			err = w.visit(lock, someWork())
+		}
+		return err
+	}, redlock.WithShared(reads), redlock.WithFencing(!reads), redlock.WithMaxWait(rand.N(10*time.Second)+time.Millisecond))
 }
 
 func severalLocks(ctx context.Context, l *redlock.Locker, w witness) {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,10 +24,7 @@ import (
 	"github.com/redquorum/go-redlock/integration/nodes"
 )
 
-var (
-	length = flag.Duration("length", 15*time.Second, "how long to go on")
-	report = flag.String("report", "", "write what was seen to this file")
-)
+var length = flag.Duration("length", 15*time.Second, "how long to go on")
 
 func TestMain(m *testing.M) {
 	if text := os.Getenv(clientVariable); text != "" {
@@ -38,8 +36,6 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(m.Run())
 }
-
-const processes = 13 // of five clients each
 
 // process is a client's process, which can be replaced by a new one.
 type process struct {
@@ -62,6 +58,7 @@ func startClient(t *testing.T, c client) *process {
 	out, err := p.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, p.Start())
+	t.Cleanup(func() { _ = p.Process.Kill() }) // It has ended already, unless the test has failed.
 	lines := bufio.NewScanner(out)
 	lines.Scan() // from the first line on it can be asked to end
 	go func() {
@@ -94,44 +91,25 @@ func (p *process) end(t *testing.T, how syscall.Signal) {
 	}
 }
 
-// hurt lets one of the nodes after another fail, until the time is over.
-func hurt(some []*nodes.Node, until time.Time) {
-	for time.Now().Before(until) {
-		n := some[rand.N(len(some))]
-		switch rand.N(4) {
-		case 0:
-			n.Kill()
-			time.Sleep(rand.N(2 * ttl))
-			n.Start()
-		case 1:
-			n.RestartEmpty()
-		case 2:
-			n.Pause()
-			time.Sleep(rand.N(2 * ttl))
-			n.Resume()
-		case 3: // slow
-			for range 50 {
-				n.Pause()
-				time.Sleep(10 * time.Millisecond)
-				n.Resume()
-				time.Sleep(10 * time.Millisecond)
-			}
-		}
-		time.Sleep(ttl + rand.N(2*ttl)) // or the restart guard would take a majority away for good
-	}
-}
-
 func TestAnHourOfEverything(t *testing.T) {
 	if testing.Short() {
 		t.Skip("for make test-all and make hour")
 	}
-	c := nodes.Start(t, 5)
-	c.Require(nodes.Forgetting, nodes.Killing, nodes.Pausing)
+	var setups sync.WaitGroup // not t.Parallel, which would run only as many at once as there are cores
+	for name, start := range map[string]func(*testing.T) setup{"five nodes": independentNodes, "Sentinels": sentinelGroup, "cluster": redisCluster} {
+		setups.Go(func() { t.Run(name, func(t *testing.T) { endure(t, start(t)) }) })
+	}
+	setups.Wait()
+}
+
+func endure(t *testing.T, s setup) { //nolint:thelper // it is the test
+	processes := s.processes
 	judge := nodes.Start(t, 1).Node(0)
-	_, err := judge.Do("SET", "entered", 0) // on a busy machine it can take a while until somebody enters
+	_, err := judge.Do("MSET", "entered", 0, "together", 0) // on a busy machine it can take a while until somebody enters
 	require.NoError(t, err)
 	start := func(i int) *process {
-		return startClient(t, client{Name: fmt.Sprint("client ", i), Nodes: c.URLs(), Witness: judge.Addr()})
+		s.client.Name, s.client.Witness = fmt.Sprint("client ", i), judge.Addr()
+		return startClient(t, s.client)
 	}
 	clients := make([]*process, processes)
 	for i := range clients {
@@ -140,14 +118,21 @@ func TestAnHourOfEverything(t *testing.T) {
 	began := time.Now()
 	until := began.Add(*length)
 	var faults sync.WaitGroup
-	faults.Go(func() { hurt(c.Nodes()[:3], until) })
-	faults.Go(func() { hurt(c.Nodes()[3:], until) })
+	var caused atomic.Int64
+	for _, fault := range s.faults {
+		faults.Go(func() {
+			for time.Now().Before(until) && assert.NoError(t, fault()) {
+				caused.Add(1)
+			}
+		})
+	}
 
-	used := func() int {
-		n, err := redis.Int(judge.Do("GET", "entered"))
+	count := func(command, key string) int {
+		n, err := redis.Int(judge.Do(command, key))
 		require.NoError(t, err)
 		return n
 	}
+	used := func() int { return count("GET", "entered") }
 	var entered []int // critical sections, in each tenth of the time
 	for total := 0; time.Now().Before(until); {
 		time.Sleep(rand.N(2 * time.Second))
@@ -167,12 +152,13 @@ func TestAnHourOfEverything(t *testing.T) {
 		if time.Since(began) > time.Duration(len(entered)+1)*(*length)/10 {
 			now := used()
 			entered, total = append(entered, now-total), now
+			t.Logf("%d critical sections, %d faults of nodes, %d violations", now, caused.Load(), count("LLEN", "violations"))
 		}
 	}
 	faults.Wait()
 	before := used()
-	require.Eventually(t, func() bool { return used() > before }, 10*ttl, 100*time.Millisecond, "no lock is used any more")
-	connections := connectionsOf(t, c.Node(0))
+	require.Eventually(t, func() bool { return used() > before }, 30*ttl, 100*time.Millisecond, "no lock is used any more")
+	connections := connectionsOf(t, s.servers)
 	for _, p := range clients {
 		p.end(t, syscall.SIGTERM)
 	}
@@ -180,42 +166,42 @@ func TestAnHourOfEverything(t *testing.T) {
 	violations, err := redis.Strings(judge.Do("LRANGE", "violations", 0, 9))
 	require.NoError(t, err)
 	assert.Empty(t, violations)
-	for _, n := range c.Nodes() {
-		assert.Eventually(t, func() bool { return len(locks(n)) == 0 }, 3*ttl, 50*time.Millisecond, "left on %s: %v", n, locks(n))
+	for i, n := range s.servers {
+		assert.EventuallyWithT(t, func(t *assert.CollectT) { assert.Empty(t, locks(t, n)) }, 10*ttl, 50*time.Millisecond, "server %d", i)
 	}
-	assert.LessOrEqual(t, connections, 3*processes+1)
+	assert.LessOrEqual(t, connections, 3*processes+8) // and ours, a replica's, and two of each Sentinel
 	require.NotEmpty(t, entered)
 	old := clients[0]
 	if *length >= 5*time.Minute {
+		assert.Positive(t, count("GET", "together"))
 		assert.Greater(t, entered[len(entered)-1], entered[0]/2, "%v", entered)
 		assert.Less(t, old.last.Goroutines, old.first.Goroutines+20)
 		assert.Less(t, old.last.Heap, 2*old.first.Heap+4<<20)
 	}
-	text := fmt.Sprintf(`# Endurance
-
-Clients lock, lead, and write with fencing numbers, while nodes and clients are killed, stopped, emptied and slowed down.
-Written by `+"`make hour`"+`; do not edit. [testing.md](testing.md) says more.
-
+	t.Logf(`
 | %v, %d clients in %d processes | |
 |---|---|
 | locks that were used, in each tenth of the time | %v |
-| two holders at once, or a fencing number that did not grow | %d |
+| readers that entered beside another | %d |
+| faults of nodes | %d |
+| a writer beside anybody, or a fencing number that did not grow | %d |
 | goroutines of the process that lived from the beginning to the end | %d, then %d |
 | its heap | %d kB, then %d kB |
-| connections to a node, at the end | %d |
-`, *length, 5*processes, processes, entered, len(violations), old.first.Goroutines, old.last.Goroutines,
+| most connections to a server, at the end | %d |
+`, *length, len(uses)*processes, processes, entered, count("GET", "together"), caused.Load(), count("LLEN", "violations"),
+		old.first.Goroutines, old.last.Goroutines,
 		old.first.Heap>>10, old.last.Heap>>10, connections)
-	t.Log("\n" + text)
-	if *report != "" {
-		require.NoError(t, os.WriteFile(*report, []byte(text), 0o644))
-	}
 }
 
-func connectionsOf(t *testing.T, n *nodes.Node) int {
+// connectionsOf returns the most that one of the servers has.
+func connectionsOf(t *testing.T, servers []server) (most int) {
 	t.Helper()
-	list, err := redis.String(n.Do("CLIENT", "LIST"))
-	require.NoError(t, err)
-	return strings.Count(list, "\n")
+	for _, s := range servers {
+		list, err := redis.String(s.Do("CLIENT", "LIST"))
+		require.NoError(t, err)
+		most = max(most, strings.Count(list, "\n"))
+	}
+	return most
 }
 
 // A control: these clients do not exclude each other, so the witness must find two inside.
@@ -232,10 +218,12 @@ func TestClientsThatDoNotExcludeEachOtherAreFoundOut(t *testing.T) {
 }
 
 // locks returns the keys that are left of locks.
-func locks(n *nodes.Node) []string {
+func locks(t require.TestingT, s server) []string {
+	keys, err := redis.Strings(s.Do("KEYS", "*"))
+	require.NoError(t, err)
 	var left []string
-	for _, key := range n.Keys() {
-		if !strings.HasPrefix(key, "redlock:") {
+	for _, key := range keys {
+		if !strings.HasPrefix(key, "redlock:") || strings.HasPrefix(key, "redlock:readers:") || strings.HasPrefix(key, "redlock:writers:") {
 			left = append(left, key)
 		}
 	}

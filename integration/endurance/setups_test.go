@@ -1,0 +1,195 @@
+//go:build unix
+
+package endurance_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+)
+
+// A setup is some nodes with their own clients. Its faults are those that the guarantees cover.
+type setup struct {
+	client    client
+	processes int
+	faults    []func() error // run side by side, each again and again
+	servers   []server
+}
+
+type server interface {
+	Do(command string, args ...any) (any, error)
+}
+
+func independentNodes(t *testing.T) setup {
+	t.Helper()
+	c := nodes.Start(t, 5)
+	c.Require(nodes.Forgetting, nodes.Killing, nodes.Pausing)
+	s := setup{
+		client:    client{Nodes: c.URLs(), RestartGuard: ttl},
+		processes: 8,
+		faults:    []func() error{hurt(c.Nodes()[:3]), hurt(c.Nodes()[3:])},
+	}
+	for _, n := range c.Nodes() {
+		s.servers = append(s.servers, n)
+	}
+	return s
+}
+
+// hurt lets one of the nodes fail.
+func hurt(some []*nodes.Node) func() error {
+	return func() error {
+		n := some[rand.N(len(some))]
+		switch rand.N(4) {
+		case 0:
+			n.Kill()
+			time.Sleep(rand.N(2 * ttl))
+			n.Start()
+		case 1:
+			n.RestartEmpty()
+		case 2:
+			n.Pause()
+			time.Sleep(rand.N(2 * ttl))
+			n.Resume()
+		case 3: // slow
+			for range 50 {
+				n.Pause()
+				time.Sleep(10 * time.Millisecond)
+				n.Resume()
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		time.Sleep(ttl + rand.N(2*ttl)) // or the restart guard would take a majority away for good
+		return nil
+	}
+}
+
+// persist repeats a step until it succeeds, for longer than Sentinels need to repeat an election.
+func persist(step func() error) error {
+	for deadline := time.Now().Add(7 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		if err := step(); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+func do(s server, command string, args ...any) error {
+	_, err := s.Do(command, args...)
+	return err
+}
+
+// reports returns an error unless a field of the server's INFO has the value.
+func reports(s *servers.Server, field, value string) error {
+	fields, err := s.Info()
+	if err == nil && fields[field] != value {
+		return fmt.Errorf("%s of %s is %q", field, s.Addr(), fields[field])
+	}
+	return err
+}
+
+// roles returns the master and the replica of a pair, once they are in step.
+func roles(g *servers.Group) (master, replica *servers.Server, err error) {
+	master, replica = g.Master, g.Replicas[0]
+	err = persist(func() error {
+		master, replica = replica, master
+		return errors.Join(reports(master, "role", "master"), reports(replica, "master_link_status", "up"))
+	})
+	return master, replica, err
+}
+
+func sentinelGroup(t *testing.T) setup {
+	t.Helper()
+	g, err := servers.For(t).Group("locks", 1, 3)
+	require.NoError(t, err)
+	url := "redis+sentinel://" + strings.Join(servers.Addrs(g.Sentinels), ",") + "/locks"
+	return setup{
+		client:    client{Nodes: []string{url}, FailoverGuard: ttl},
+		processes: 4,
+		faults:    []func() error{func() error { return crashMaster(g) }},
+		servers:   []server{g.Master, g.Replicas[0]},
+	}
+}
+
+// crashMaster kills a master whose replica has missed the last second.
+func crashMaster(g *servers.Group) error {
+	time.Sleep(min(*length*5/6, 15*ttl)) // Locks must be used between the pauses of the guard.
+	master, replica, err := roles(g)
+	if err != nil {
+		return err
+	}
+	err = errors.Join(do(master, "ACL", "SETUSER", "default", "-psync", "-sync"), do(master, "CLIENT", "KILL", "TYPE", "replica"))
+	time.Sleep(time.Second)
+	host, port, _ := net.SplitHostPort(replica.Addr())
+	return errors.Join(err, master.Kill(), persist(func() error { return reports(replica, "role", "master") }),
+		master.Restart(), do(master, "REPLICAOF", host, port))
+}
+
+func redisCluster(t *testing.T) setup {
+	t.Helper()
+	c, err := servers.For(t).Cluster(3, 1, "cluster-replica-no-failover yes", "cluster-allow-replica-migration no")
+	require.NoError(t, err)
+	owners := map[int]int{} // the shards of the slots that are moved
+	s := setup{client: client{Nodes: []string{"redis+cluster://" + strings.Join(c.Addrs(), ",")}}, processes: 4}
+	s.faults = append(s.faults, func() error {
+		defer time.Sleep(2 * ttl) // All members hear of one change before the next.
+		if rand.N(3) == 0 {
+			return switchMaster(c.Shards[rand.N(len(c.Shards))])
+		}
+		slot := slots.Of([]string{anyName(), anySharedName(), "leader"}[rand.N(3)])
+		from, moved := owners[slot]
+		if !moved {
+			from = slot * len(c.Shards) / slots.Count
+		}
+		owners[slot] = (from + 1) % len(c.Shards)
+		return moveSlot(slot, c.Shards[from], c.Shards[owners[slot]])
+	})
+	for _, shard := range c.Shards {
+		s.servers = append(s.servers, shard.Master, shard.Replicas[0])
+	}
+	return s
+}
+
+// switchMaster is a planned failover, in which a cluster loses no write.
+func switchMaster(shard *servers.Group) error {
+	_, replica, err := roles(shard)
+	if err != nil {
+		return err
+	}
+	return persist(func() error {
+		_ = do(replica, "CLUSTER", "FAILOVER") // It is refused once an earlier one has succeeded.
+		time.Sleep(ttl)
+		return reports(replica, "role", "master")
+	})
+}
+
+// moveSlot moves the keys one by one, and leaves the slot half moved for up to two TTLs.
+func moveSlot(slot int, source, target *servers.Group) error {
+	from, _, errFrom := roles(source)
+	to, _, errTo := roles(target)
+	fromID, errFromID := redis.String(from.Do("CLUSTER", "MYID"))
+	toID, errToID := redis.String(to.Do("CLUSTER", "MYID"))
+	setSlot := func(s server, state, id string) error {
+		return persist(func() error { return do(s, "CLUSTER", "SETSLOT", slot, state, id) })
+	}
+	err := errors.Join(errFrom, errTo, errFromID, errToID, setSlot(to, "IMPORTING", fromID), setSlot(from, "MIGRATING", toID))
+	host, port, _ := net.SplitHostPort(to.Addr())
+	for pause := rand.N(2 * ttl); err == nil; pause = 0 {
+		var keys []string
+		if keys, err = redis.Strings(from.Do("CLUSTER", "GETKEYSINSLOT", slot, 100)); len(keys) == 0 {
+			break
+		}
+		err = do(from, "MIGRATE", host, port, keys[rand.N(len(keys))], 0, 10_000, "REPLACE")
+		time.Sleep(pause)
+	}
+	return errors.Join(err, setSlot(to, "NODE", toID), setSlot(from, "NODE", toID))
+}
