@@ -75,7 +75,10 @@ func (l *Locker) newLock(t *target, token string) *Lock {
 		target: t,
 		locker: l,
 		token:  secret.New(token),
-		lease:  lease.Lease{Size: len(l.nodes), TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor), NoRefill: t.config.Compat.NoRefill},
+		lease: lease.Lease{
+			Size: len(l.nodes), TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor),
+			NoRefill: t.config.Compat.NoRefill, Shared: t.config.Shared,
+		},
 	}
 	for i, n := range l.nodes {
 		k.routes[i] = n.Route(t.keys[0])

@@ -59,6 +59,8 @@ type config struct {
 	refuses    bool // a node can be out of reach: then commands are answered at once, before older ones
 	strays     bool // the address of node 0 leads to the server of node 1, and back, at any time
 	succeeds   bool // once, node 1 gets a new server: with the keys, or without them and with the guard
+	readers    int  // so many clients are readers; with two, writers can have any key that is free
+	bare       bool // readers may renew and release with the lock key alone
 
 	// Controls drop an assumption, or a check of the nodes. The explorer must find
 	// what is expected.
@@ -92,10 +94,11 @@ type link struct {
 
 // site is one node: an address, and the server to which it should lead.
 type site struct {
-	server    uint8 // the index plus one, and maxNodes more for a successor; 0 where servers never change
-	astray    bool  // the address leads to the server of the next node
-	owner     uint8 // 0: the key is free
-	left      int8  // of the key, at most, by its owner's clock
+	server    uint8   // the index plus one, and maxNodes more for a successor; 0 where servers never change
+	astray    bool    // the address leads to the server of the next node
+	owner     uint8   // 0: the key is free
+	left      int8    // of the key, at most, by its owner's clock
+	reads     [3]int8 // what is left for each reader, and for unlisted ones
 	counter   uint8
 	clock     uint8 // the least fencing number that it gives by its clock
 	abstains  uint8 // whose key the node may have forgotten
@@ -126,12 +129,13 @@ type ghost struct {
 
 type explorer struct {
 	config
-	after world // a step writes here
-	seed  maphash.Seed
+	after      world // a step writes here
+	seed       maphash.Seed
+	overlapped bool // two readers have held the lock at once
 }
 
 func (x *explorer) fresh(c int) Lease {
-	l := Lease{Size: x.nodes, TTL: time.Duration(x.ttl), Drift: time.Duration(x.drift)}
+	l := Lease{Shared: x.reads(c), Size: x.nodes, TTL: time.Duration(x.ttl), Drift: time.Duration(x.drift)}
 	if x.apart && c == 0 {
 		l.Size = 1
 	}
@@ -215,6 +219,8 @@ func (x *explorer) run(s *site, c int, m *msg) {
 	switch {
 	case (m.op == Acquire || m.op == Refill) && s.abstains != 0 && !x.unguarded:
 		m.result, m.server = Unsent, 0
+	case x.reads(c):
+		x.runReader(s, c, m, life)
 	case sets(m.op) && s.owner != 0 && !mine:
 		m.result = Taken
 	case sets(m.op):
@@ -267,7 +273,10 @@ func (x *explorer) check(w *world) string {
 		return ""
 	}
 	if w.valid(0) > 0 && w.valid(1) > 0 {
-		return "two holders"
+		if x.readers < 2 {
+			return "two holders"
+		}
+		x.overlapped = true
 	}
 	for c := range w.lease {
 		l, left := &w.lease[c], w.valid(c)
@@ -283,8 +292,8 @@ func (x *explorer) check(w *world) string {
 			if s.denied[c] {
 				denied++
 			}
-			guards := s.abstains == uint8(c+1) && s.abstained-2*x.drift >= left
-			if guards || s.owner == uint8(c+1) && s.left-2*x.drift >= left {
+			guards := s.abstains == x.value(c) && s.abstained-2*x.drift >= left
+			if guards || s.owner == x.value(c) && s.left-2*x.drift >= left {
 				keep++
 			}
 			if l.Resuming || w.ghost[c].heir || x.safety || !l.Clean(n) {
@@ -294,7 +303,7 @@ func (x *explorer) check(w *world) string {
 			if l.Phase == Ended && x.keeps > 0 {
 				lasting = x.keeps + x.drift
 			}
-			if s.owner == uint8(c+1) && s.left > lasting {
+			if s.owner == uint8(c+1) && s.left > lasting || s.reads[c] > 0 {
 				return "a key is left behind on a node that counts as clean"
 			}
 			for _, m := range append(s.link[c].q[:], s.link[c].late[:]...) {
@@ -345,6 +354,9 @@ func (x *explorer) tick(w *world, c int) {
 	pass(&l.Began)
 	for n := range x.nodes {
 		s := &w.site[n]
+		if c == 0 && x.reads(c) {
+			s.tickReaders()
+		}
 		pass(&l.Nodes[n].Until)
 		pass(&l.Nodes[n].Missed)
 		pass(&l.Nodes[n].Checked)
@@ -429,7 +441,8 @@ func (x *explorer) settle(w *world) {
 			if s.owner == uint8(c+1) && s.left <= 0 {
 				s.owner, s.left = 0, 0
 			}
-			if s.abstains == uint8(c+1) && s.abstained <= 0 {
+			s.settleReaders()
+			if s.abstains == x.value(c) && s.abstained <= 0 {
 				s.abstains, s.abstained = 0, 0
 			}
 		}
@@ -449,7 +462,7 @@ func (x *explorer) settle(w *world) {
 			w.ghost[c].before = 0
 			gone := true
 			for n := range w.site {
-				gone = gone && w.site[n].owner != uint8(c+1)
+				gone = gone && w.site[n].owner != uint8(c+1) && w.site[n].reads[c] == 0
 			}
 			if !dirty && !busy && gone { // the next lock has another token
 				*l = x.fresh(c)
@@ -463,7 +476,7 @@ func (x *explorer) settle(w *world) {
 // the clients.
 func (x *explorer) print(w *world) uint64 {
 	a := x.printAs(w, 0, 1)
-	if x.alone || x.resumes {
+	if x.alone || x.resumes || x.readers == 1 {
 		return a
 	}
 	b := x.printAs(w, 1, 0)
@@ -487,6 +500,7 @@ func (x *explorer) printAs(w *world, a, b int) uint64 {
 			s := &col.site
 			s.link[0], s.link[1] = s.link[1], s.link[0]
 			s.denied[0], s.denied[1] = s.denied[1], s.denied[0]
+			s.reads[0], s.reads[1] = s.reads[1], s.reads[0]
 			s.owner, s.abstains = other[s.owner], other[s.abstains]
 		}
 		h := hash(x.seed, &col, unsafe.Sizeof(col))
@@ -504,7 +518,7 @@ func hash[T any](seed maphash.Seed, v *T, n uintptr) uint64 {
 	return maphash.Bytes(seed, unsafe.Slice((*byte)(unsafe.Pointer(v)), n))
 }
 
-var other = [...]uint8{0, 2, 1, 3}
+var other = [...]uint8{0, 2, 1, others, marker}
 
 // label says what a step was; n is -1 if it has no node of its own.
 type label struct {
@@ -648,6 +662,9 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 			for i := range k.q {
 				if k.q[i].op != 0 && k.q[i].result == 0 {
 					x.execute(from, c, n, func(s *site) *msg { return &s.link[c].q[i] }, ran[k.q[i].op], step)
+					if x.reads(c) {
+						x.executeReader(from, c, n, i, step)
+					}
 					break
 				}
 			}
@@ -894,7 +911,7 @@ func (x *explorer) execute(from *world, c, n int, which func(*site) *msg, what s
 		step(failed[what], c, n, do(false, false, true))
 		step("fails to "+what, c, n, func(w *world) { which(&w.site[n]).result = Failed })
 	}
-	if x.alone && (s.owner == 0 || expires) && which(&from.site[n]).op != Release {
+	if (x.alone || x.readers == 2) && (s.owner == 0 || expires) && which(&from.site[n]).op != Release {
 		step(taken[what], c, n, do(expires, true, false))
 	}
 }
@@ -1047,7 +1064,16 @@ var configs = []config{
 	{name: "two-forget-renew", large: true, about: "and renewals; 2 attempts", ttl: 2, forgets: true, renews: true, tries: 2, safety: true, together: true},
 	{name: "two-renew", large: true, about: "renewals and refills", ttl: 2, renews: true},
 	{name: "two-lost", large: true, about: "connections are lost, commands come late", ttl: 2, lost: 1, safety: true},
+	{name: "one-reader", about: "a reader, with renewals and refills", readers: 1, ttl: 3, drift: 1, alone: true, renews: true},
+	{name: "one-reader-bare", about: "and commands without the set", readers: 1, ttl: 2, alone: true, renews: true, bare: true},
+	{name: "two-mixed", about: "a reader and a writer", readers: 1, ttl: 1},
+	{name: "two-mixed-renew", about: "and renewals, on a single node that forgets, with the guard", readers: 1, nodes: 1, ttl: 2, renews: true, bare: true, forgets: true, safety: true},
+	{name: "two-readers", about: "two readers against all writers", readers: 2, ttl: 1},
+	{name: "two-readers-renew", about: "and renewals and lost connections, on a single node", readers: 2, nodes: 1, ttl: 2, renews: true, lost: 1},
+	{name: "two-readers-bare", about: "drift, and commands without the set", readers: 2, nodes: 1, ttl: 3, drift: 1, renews: true, bare: true},
 
+	{name: "control: unguarded reader", about: "a node forgets a reader or a writer, without the guard", readers: 1, nodes: 1, ttl: 2, forgets: true, safety: true, unguarded: true, expect: "two holders"},
+	{name: "control: blind unshare", about: "a reader deletes the marker under another", readers: 2, nodes: 1, ttl: 2, safety: true, blind: Release, expect: "no quorum keeps the keys for the validity"},
 	{name: "control: no guard", about: "nodes forget, without the guard", ttl: 2, forgets: true, safety: true, unguarded: true, expect: "two holders"},
 	{name: "control: slow clock", about: "nodes lose their counters, and their clocks are behind", ttl: 1, fencing: true, forgets: true, behind: true, tries: 2, safety: true, expect: "a fencing number is not larger than the one before"},
 	{name: "control: own nodes", about: "one client has a list of one node", ttl: 2, safety: true, apart: true, expect: "two holders"},
@@ -1076,6 +1102,7 @@ func TestEveryState(t *testing.T) {
 		if c.nodes == 0 {
 			c.nodes = 3
 		}
+		c.together = c.together || c.readers > 0
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			if c.large && !*everything {
@@ -1084,6 +1111,9 @@ func TestEveryState(t *testing.T) {
 			x := explorer{config: c}
 			states, held, bad, path := x.explore(most, false)
 			t.Logf("%d states, %d of them with a holder: %s", states, held, c.about)
+			if bad == "" && c.readers == 2 && !x.overlapped {
+				t.Error("the readers never held the lock at once")
+			}
 			if bad == c.expect {
 				return
 			}

@@ -131,12 +131,13 @@ const (
 	Ended            // failed, lost or released: it never comes back
 )
 
-// Lease is the state of one token. Set the first four fields, then call Acquire or Resume, once.
+// Lease is the state of one token. Set the first five fields, then call Acquire or Resume, once.
 type Lease struct {
 	Size     int           // the number of nodes
 	TTL      time.Duration // of the keys
 	Drift    time.Duration // by how much the clocks of client and node can differ after a TTL
 	NoRefill bool          // others may release the token, and a late refill would bring its keys back
+	Shared   bool          // of a reader, whom a renewal may add to a node that has refused it
 
 	Phase    Phase
 	Released bool          // Release was called: the keys are being deleted
@@ -196,6 +197,9 @@ func (l *Lease) Renew(now time.Duration) Command {
 		return Command{}
 	}
 	l.Began = now
+	if l.Shared {
+		l.AssumeKeys(Everywhere)
+	}
 	return Command{Op: Renew, To: l.where(all), At: now, TTL: l.TTL}
 }
 
@@ -336,13 +340,15 @@ func (l *Lease) account(now time.Duration, n *Node, c Command, r Reply) {
 		switch {
 		case r.Result == Unknown:
 			n.Keys = Late
+		case l.Shared && l.Began > c.At: // a renewal has followed
+			n.Keys = Maybe
 		case c.Op == Acquire && (r.Result == Taken || r.Result == Unsent):
 			n.Keys = Free
 		default: // a refill that was refused leaves what there was, perhaps some of several keys
 			n.Keys = Maybe
 		}
 	case Resume, Renew:
-		if r.Result == Done && n.Keys == Late {
+		if r.Result == Done && n.Keys == Late && !l.Shared {
 			n.Keys = Maybe // only the late command can have set the keys
 		}
 	case Release:

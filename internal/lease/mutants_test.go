@@ -56,6 +56,8 @@ func TestTheExplorerCatchesEveryMutant(t *testing.T) {
 	require.NoError(t, err)
 	explorer, err := os.ReadFile("explore_test.go")
 	require.NoError(t, err)
+	readers, err := os.ReadFile("readers_test.go")
+	require.NoError(t, err)
 	found := regexp.MustCompile(`explore_test\.go:\d+: (.*, after \d+ steps)`)
 	for _, m := range mutants {
 		require.Equal(t, 1, strings.Count(string(source), m.old), "%s: places that match", m.about)
@@ -68,6 +70,7 @@ func TestTheExplorerCatchesEveryMutant(t *testing.T) {
 				"go.mod":          "module lease\ngo 1.25\n",
 				"lease.go":        strings.Replace(string(source), m.old, m.new, 1),
 				"explore_test.go": string(explorer),
+				"readers_test.go": string(readers),
 			} {
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 			}

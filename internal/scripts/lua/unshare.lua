@@ -18,6 +18,8 @@ if shared then
     redis.call('DEL', key, readers)
     holder = false
   end
+elseif readers then
+  redis.call('DEL', readers) -- It outlasts a marker that expires.
 end
 if not ARGV[2] then return ours end
 

@@ -100,13 +100,14 @@ func (w *world) everybodyGetsIt(r *rand.Rand) {
 	began := time.Now()
 	var all sync.WaitGroup
 	for _, p := range w.open() {
+		options := w.role(r, redlock.WithOutageTolerance(progress))
 		holds := between(r, 0, 3*time.Millisecond)
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), progress)
 			defer cancel()
 			h := &holder{process: p, ttl: w.within(time.Second)}
 			c := w.begin(p, "Acquire", allNames[:1])
-			k, err := p.locker.Acquire(ctx, "a", redlock.WithTTL(h.ttl), redlock.WithOutageTolerance(progress))
+			k, err := p.locker.Acquire(ctx, "a", append(options, redlock.WithTTL(h.ttl))...)
 			if err != nil {
 				w.violated("%s does not get the lock within %v: %v", p, time.Since(began), err)
 				return
@@ -133,7 +134,7 @@ func (w *world) powerCut(r *rand.Rand) {
 		defer cancel()
 		h := &holder{process: p, ttl: guardFor}
 		c := w.begin(p, "Acquire", allNames[:1])
-		k, err := p.locker.Acquire(ctx, "a", redlock.WithTTL(h.ttl), redlock.WithOutageTolerance(progress))
+		k, err := p.locker.Acquire(ctx, "a", w.role(r, redlock.WithTTL(h.ttl), redlock.WithOutageTolerance(progress))...)
 		if err != nil {
 			w.violated("%s does not get the lock after a power cut: %v", p, err)
 			return
@@ -161,7 +162,7 @@ func (w *world) handOver(r *rand.Rand) {
 	r.Shuffle(len(open), func(i, k int) { open[i], open[k] = open[k], open[i] })
 	giver, taker := open[0], open[1]
 	const name = "handed over"
-	k, err := giver.locker.Acquire(context.Background(), name, redlock.WithTTL(w.within(time.Minute)))
+	k, err := giver.locker.Acquire(context.Background(), name, w.role(r, redlock.WithTTL(w.within(time.Minute)))...)
 	if err != nil {
 		w.violated("%s does not get %q: %v", giver, name, err)
 		return
@@ -176,6 +177,7 @@ func (w *world) handOver(r *rand.Rand) {
 			}
 		})
 	}
+	seldom := w.role(r, redlock.WithTTL(w.within(time.Minute)), redlock.WithRetryDelay(10*time.Second, 10*time.Second))
 	var both sync.WaitGroup
 	both.Go(func() {
 		time.Sleep(given)
@@ -186,7 +188,7 @@ func (w *world) handOver(r *rand.Rand) {
 		w.log(taker.String(), "Acquire [%s]", name)
 		ctx, cancel := context.WithTimeout(context.Background(), max(0, given-wanted)+bound)
 		defer cancel()
-		k, err := taker.locker.Acquire(ctx, name, redlock.WithTTL(w.within(time.Minute)), redlock.WithRetryDelay(10*time.Second, 10*time.Second))
+		k, err := taker.locker.Acquire(ctx, name, seldom...)
 		if err != nil {
 			w.violated("%s does not get %q within %v of its release: %v", taker, name, bound, err)
 			return

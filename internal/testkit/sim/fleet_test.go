@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ type layout struct {
 	// held is how many locks are held and renewed throughout the history.
 	held             int
 	fencing, guarded bool
+	// readers makes every other uncontended lock, and every other contender, a reader.
+	readers bool
 }
 
 const (
@@ -49,12 +52,21 @@ func drawLayout(r *rand.Rand) layout {
 		held:     1 + r.IntN(20),
 		fencing:  r.IntN(4) == 0,
 		guarded:  r.IntN(4) == 0,
+		readers:  r.IntN(2) == 0,
 	}
 }
 
 func (l layout) String() string {
-	return fmt.Sprintf("%d nodes up to %v apart, %d commands a second each; %d clients hold %d locks; fencing %v, restart guard %v",
-		l.nodes, l.span, l.capacity, l.clients, l.held, l.fencing, l.guarded)
+	return fmt.Sprintf("%d nodes up to %v apart, %d commands a second each; %d clients hold %d locks; fencing %v, restart guard %v, readers %v",
+		l.nodes, l.span, l.capacity, l.clients, l.held, l.fencing, l.guarded, l.readers)
+}
+
+// role adds the options that make the i-th caller a reader, if it is one.
+func (l layout) role(i int, options ...redlock.LockOption) []redlock.LockOption {
+	if l.readers && i%2 == 0 {
+		return slices.Concat(options, asReader)
+	}
+	return options
 }
 
 // renewals returns how many commands a second the held locks cost each node.
@@ -155,13 +167,13 @@ type batch struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	callers sync.WaitGroup
-	holders map[string]*redlock.Lock // guarded by the record's mutex
+	holders map[string][]*redlock.Lock // guarded by the record's mutex
 }
 
 func (f *fleet) newBatch() *batch {
 	f.batches++
 	ctx, cancel := context.WithCancel(context.Background())
-	return &batch{prefix: fmt.Sprintf("batch%d:", f.batches), ctx: ctx, cancel: cancel, holders: make(map[string]*redlock.Lock)}
+	return &batch{prefix: fmt.Sprintf("batch%d:", f.batches), ctx: ctx, cancel: cancel, holders: make(map[string][]*redlock.Lock)}
 }
 
 func (b *batch) name(i int) string { return fmt.Sprint(b.prefix, i) }
@@ -194,10 +206,12 @@ func (f *fleet) keep(b *batch, l *redlock.Locker, name string, options ...redloc
 func (f *fleet) won(b *batch, k *redlock.Lock) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if other := b.holders[k.Name()]; other != nil && other.Validity() > 0 {
-		f.violatedLocked("%s and %s both hold %s", k.Owner(), other.Owner(), k.Name())
+	for _, other := range b.holders[k.Name()] {
+		if other.Validity() > 0 && (!k.Shared() || !other.Shared()) {
+			f.violatedLocked("%s and %s both hold %s", k.Owner(), other.Owner(), k.Name())
+		}
 	}
-	b.holders[k.Name()] = k
+	b.holders[k.Name()] = append(b.holders[k.Name()], k)
 }
 
 // tally counts a violation that may hit thousands of locks, and records the first of its kind.
@@ -213,7 +227,7 @@ func (f *fleet) tally(kind, format string, args ...any) {
 func (f *fleet) hold(lockers []*redlock.Locker, n int, options ...redlock.LockOption) *batch {
 	b := f.newBatch()
 	for i := range n {
-		f.keep(b, lockers[i%len(lockers)], b.name(i), options...)
+		f.keep(b, lockers[i%len(lockers)], b.name(i), f.role(i, options...)...)
 		time.Sleep(max(f.timeFor(3), renewalPeriod/time.Duration(n)))
 	}
 	f.awaitHolders(b, n)
@@ -224,8 +238,8 @@ func (f *fleet) hold(lockers []*redlock.Locker, n int, options ...redlock.LockOp
 func (f *fleet) contend() *batch {
 	b, names := f.newBatch(), 2+f.random.IntN(4)
 	for i := range names {
-		for _, l := range f.lockers[:f.clients] {
-			f.keep(b, l, b.name(i))
+		for client, l := range f.lockers[:f.clients] {
+			f.keep(b, l, b.name(i), f.role(i+client)...)
 		}
 	}
 	f.awaitHolders(b, names)
@@ -261,7 +275,7 @@ func (f *fleet) requireGone(b *batch, bound time.Duration, since string) {
 		for node := range f.nodes {
 			f.cluster.Node(node).Store(func(s *sim.Store) {
 				for _, key := range s.Keys() {
-					if strings.HasPrefix(key, b.prefix) {
+					if strings.HasPrefix(strings.TrimPrefix(key, "redlock:readers:"), b.prefix) {
 						keys++
 					}
 				}

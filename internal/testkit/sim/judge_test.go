@@ -25,11 +25,11 @@ type judge struct {
 	refusals map[refusal]time.Time // the last one
 	grants   map[refusal]time.Time // of the names to the client
 	lines    map[string]waiting
-	silenced map[onNode]bool     // a release has been written
-	confirms map[onNode]int      // written before the release, and not repeated after it
-	flushed  map[int]bool        // nodes that have lost their scripts
-	shared   map[string]bool     // tokens of locks that were handed on
-	forgot   []map[string]memory // by node and key: what it held last when it forgot
+	silenced map[onNode]bool        // a release has been written
+	confirms map[onNode]int         // written before the release, and not repeated after it
+	flushed  map[int]bool           // nodes that have lost their scripts
+	shared   map[string]bool        // tokens of locks that were handed on
+	forgot   []map[memory]time.Time // by node: until when it would have kept what it forgot
 }
 
 // A refusal is what a node has told a client: that it does not grant these
@@ -51,8 +51,7 @@ type onNode struct {
 
 // A memory is a lock that a node held.
 type memory struct {
-	token string
-	ends  time.Time
+	key, token string
 }
 
 // A holder is a lock as its holder sees it.
@@ -81,7 +80,7 @@ func newJudge(nodes int) judge {
 		confirms: make(map[onNode]int),
 		flushed:  make(map[int]bool),
 		shared:   make(map[string]bool),
-		forgot:   slices.Repeat([]map[string]memory{{}}, nodes),
+		forgot:   slices.Repeat([]map[memory]time.Time{{}}, nodes),
 	}
 }
 
@@ -176,7 +175,9 @@ func (w *world) acquired(h *holder, k *redlock.Lock, err error, c call) *holder 
 	if c.resumes {
 		w.replaceLocked(h)
 	}
-	if w.fencing {
+	if k.Shared() {
+		w.counts["readers"]++
+	} else if w.fencing {
 		w.counts["fencing tokens"]++
 		if number <= c.highest {
 			w.violatedLocked("%s holds %v with token %d, though %d had been returned before it began", p, names, number, c.highest)
@@ -405,14 +406,14 @@ func (w *world) written(node, client int, script *scripts.Script, _, args []stri
 	defer w.mu.Unlock()
 	about := onNode{node, client, args[0]}
 	switch {
-	case script.Name == "release":
+	case script.Name == "release", script.Name == "unshare":
 		w.silenced[about] = true
 	case script.Name == "confirm" && !w.silenced[about]:
 		w.confirms[about]++
 	case script.Name == "confirm" && w.confirms[about] > 0:
 		w.confirms[about]--
 	case w.misled: // two connections lead to one node, and have no order
-	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && script.Name != "acquire":
+	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && script.Name != "acquire" && script.Name != "share":
 	default:
 		w.violatedLocked("client %d sends %s %s to node %d after the release", client+1, script.Name, short(args[0]), node+1)
 	}
@@ -459,6 +460,10 @@ func (w *world) look() {
 	for i, h := range valid {
 		for k, other := range valid[:i] {
 			if left[i] > 0 && left[k] > 0 && h.Token() != other.Token() && haveCommon(h.Names(), other.Names()) {
+				if h.Shared() && other.Shared() {
+					w.count("readers overlapped")
+					continue
+				}
 				w.violated("%s holds %v for %v, and %s holds %v for %v",
 					h.process, h.Names(), left[i], other.process, other.Names(), left[k])
 			}
@@ -513,10 +518,9 @@ func (w *world) support(h *holder, d time.Duration, among ...int) int {
 		all := true
 		w.cluster.Node(node).Store(func(s *sim.Store) {
 			for _, name := range h.Names() {
-				value, ttl, ok := s.Get(name)
-				was := forgot[name]
-				now := ok && value == token && ttl >= d
-				before := was.token == token && !was.ends.Before(ends)
+				ttl, ok := s.Holders(name)[token]
+				now := ok && ttl >= d
+				before := !forgot[memory{name, token}].Before(ends)
 				all = all && (now || before)
 			}
 		})
@@ -529,11 +533,12 @@ func (w *world) support(h *holder, d time.Duration, among ...int) int {
 
 // noteForgotten notes what a node that is down is about to forget.
 func (w *world) noteForgotten(node int) {
-	forgot := make(map[string]memory)
+	forgot := make(map[memory]time.Time)
 	w.cluster.Node(node).Store(func(s *sim.Store) {
 		for _, key := range locks(s) {
-			value, ttl, _ := s.Get(key)
-			forgot[key] = memory{value, time.Now().Add(ttl)}
+			for token, ttl := range s.Holders(key) {
+				forgot[memory{key, token}] = time.Now().Add(ttl)
+			}
 		}
 	})
 	w.mu.Lock()
@@ -565,16 +570,19 @@ func (w *world) nothingLeft(nodes []int) {
 	}
 	w.mu.Unlock()
 	for _, node := range nodes {
-		left := make(map[string]string)
+		var left []memory
 		w.cluster.Node(node).Store(func(s *sim.Store) {
 			for _, key := range locks(s) {
-				left[key], _, _ = s.Get(key)
+				for token := range s.Holders(key) {
+					left = append(left, memory{key, token})
+				}
 			}
 		})
-		for key, token := range left {
+		for _, m := range left {
+			key, token := m.key, m.token
 			_, owner, _ := strings.Cut(token, ".")
 			i := slices.IndexFunc(w.processes, func(p *process) bool { return p.String() == owner })
-			gaveUp := w.misled || !w.calm() && w.processes[i].closed.Load()
+			gaveUp := w.misled || !w.calm() && i >= 0 && w.processes[i].closed.Load()
 			if !kept[token] && !gaveUp && !w.shared[token] {
 				w.violated("%s is left on node %d under %s of %s, who does not hold it", key, node+1, short(token), owner)
 			}

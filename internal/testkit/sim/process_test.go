@@ -148,6 +148,9 @@ func (p *process) acquire(r *rand.Rand) *holder {
 	if r.IntN(4) == 0 && !h.bounded {
 		options = append(options, redlock.WithMinValidity(ttl/2))
 	}
+	if len(names) == 1 {
+		options = p.role(r, options...)
+	}
 
 	how, tries := "AcquireAll", false
 	attempt := func(ctx context.Context) (*redlock.Lock, error) { return p.locker.AcquireAll(ctx, names, options...) }
@@ -208,7 +211,7 @@ func (p *process) do(r *rand.Rand) {
 			}
 			returns = pick(r, []error{nil, errOfGuarded})
 			return returns
-		}, redlock.WithTTL(h.ttl))
+		}, p.role(r, redlock.WithTTL(h.ttl))...)
 	}()
 	ctx.end()
 	p.log(p.String(), "Do [%s]: %v", name, outcome{failure})
@@ -241,7 +244,7 @@ func (p *process) use(r *rand.Rand, h *holder) {
 		}
 		time.Sleep(rest)
 		switch {
-		case r.IntN(3) > 0 || h.renewed:
+		case r.IntN(3) > 0 || h.renewed || h.Shared():
 			h.process.renew(r, h)
 		case r.IntN(4) == 0:
 			h = p.handOnTwice(r, h)

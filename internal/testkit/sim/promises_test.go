@@ -12,8 +12,8 @@ import (
 // everything happens that is assumed to happen. It judges them against true
 // time, which no client and no node knows:
 //
-//   - Two never hold a lock inside their validity at one moment, a lock that has
-//     ended stays ended, and whoever watches it is told.
+//   - Two never hold a lock inside their validity at one moment, unless both are readers.
+//   - A lock that has ended stays ended, and whoever watches it is told.
 //   - Validity is never more than what a quorum of nodes will still keep.
 //   - Fencing tokens grow.
 //   - Nothing is left on a node when everything is well again.
@@ -36,6 +36,7 @@ func TestPromises(t *testing.T) {
 			"acquired several names", "renewed", "resumed", "released", "ErrTaken", "ErrNoQuorum", "cancelled",
 			"renewed without a quorum", "released without a quorum", "handed to two",
 			"Do", "lost", "closed in the middle", "forgotten keys", "handed over", "fencing tokens", "paused", "got it in the end", "power cuts",
+			"readers", "readers overlapped",
 		} {
 			require.Greater(t, s.counts[what], played/50, what)
 		}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ func TestOneHolderThroughPromotions(t *testing.T) {
 	s := newSearch(t, 240, func(seed uint64) *record { return playPromotions(seed, promotionTTL) })
 	s.require(t, s.run(t))
 	if *histories == 0 {
-		for _, what := range []string{"acquired", "promotion", "lag", "FLUSHALL", "new process"} {
+		for _, what := range []string{"acquired", "promotion", "lag", "FLUSHALL", "new process", "readers overlapped"} {
 			require.Greater(t, s.counts[what], s.counts["histories"]/10, what)
 		}
 	}
@@ -39,10 +40,11 @@ const (
 // promotions is a history of one lock on replicated nodes.
 type promotions struct {
 	record
-	addrs []string
-	pairs map[string]*sim.Pair
-	guard time.Duration
-	last  *redlock.Lock // guarded by mu
+	addrs   []string
+	pairs   map[string]*sim.Pair
+	guard   time.Duration
+	last    *redlock.Lock   // the last writer; guarded by mu
+	readers []*redlock.Lock // guarded by mu
 }
 
 func playPromotions(seed uint64, guard time.Duration) *record {
@@ -109,7 +111,11 @@ func (h *promotions) runProcess(ctx context.Context, r *rand.Rand, client int) {
 	defer func() { _ = l.Close() }()
 	h.count("new process")
 	for range 1 + r.IntN(4) {
-		k, err := l.Acquire(ctx, "a")
+		var role []redlock.LockOption
+		if r.IntN(3) == 0 {
+			role = asReader
+		}
+		k, err := l.Acquire(ctx, "a", role...)
 		if err != nil {
 			time.Sleep(100 * time.Millisecond)
 			continue
@@ -128,12 +134,21 @@ func (h *promotions) acquired(client int, k *redlock.Lock) {
 	defer h.mu.Unlock()
 	h.counts["acquired"]++
 	h.logLocked("client", "%d acquired number %d", client+1, k.FencingToken())
+	h.readers = slices.DeleteFunc(h.readers, func(r *redlock.Lock) bool { return r.Validity() == 0 })
 	switch {
+	case len(h.readers) > 0 && k.Shared():
+		h.counts["readers overlapped"]++
+	case len(h.readers) > 0:
+		h.violatedLocked("two holders: a reader for %v more", h.readers[0].Validity())
 	case h.last == nil:
 	case h.last.Validity() > 0:
 		h.violatedLocked("two holders: the other for %v more", h.last.Validity())
-	case k.FencingToken() <= h.last.FencingToken():
+	case !k.Shared() && k.FencingToken() <= h.last.FencingToken():
 		h.violatedLocked("number %d after %d", k.FencingToken(), h.last.FencingToken())
 	}
-	h.last = k
+	if k.Shared() {
+		h.readers = append(h.readers, k)
+	} else {
+		h.last = k
+	}
 }

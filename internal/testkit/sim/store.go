@@ -43,9 +43,10 @@ type call struct {
 }
 
 type entry struct {
-	value string
-	list  bool      // the key holds something else than a string
-	ends  time.Time // zero: never
+	value  string
+	list   bool             // the key holds something else than a string
+	scores map[string]int64 // if that is a sorted set
+	ends   time.Time        // zero: never
 }
 
 // NewStore returns an empty Store whose clock shows the right time.
@@ -74,8 +75,16 @@ func (s *Store) Run(script *scripts.Script, keys, args []string) any {
 	switch script.Name {
 	case "acquire":
 		return s.acquire(keys, args)
-	case "guard":
-		return s.guard(keys, args)
+	case "guard", "guard_share":
+		return s.guard(keys, args, script.Name == "guard_share")
+	case "share":
+		return s.withReaders((*readers).share, keys, args)
+	case "reshare":
+		return s.withReaders((*readers).reshare, keys, args)
+	case "unshare":
+		return s.withReaders((*readers).unshare, keys, args)
+	case "turns":
+		return s.turns(keys, args)
 	case "renew":
 		return s.renew(keys, args)
 	case "release":
@@ -190,7 +199,7 @@ func (s *Store) pttl(e entry) int64 {
 	return int64(float64(time.Until(e.ends)) * s.rate / float64(time.Millisecond))
 }
 
-func (s *Store) guard(keys, args []string) any {
+func (s *Store) guard(keys, args []string, reader bool) any {
 	marker, pause := keys[len(keys)-1], integer(args[len(args)-1])
 	keys, args = keys[:len(keys)-1], args[:len(args)-1]
 	now := s.clock(time.Now()).UnixMilli()
@@ -203,6 +212,13 @@ func (s *Store) guard(keys, args []string) any {
 	if len(keys) == 0 {
 		return []any{left, []byte(s.ReplicationID)}
 	}
+	paused := Failure("PAUSED " + strconv.FormatInt(left, 10))
+	switch {
+	case reader && left > 0:
+		return paused
+	case reader:
+		return s.withReaders((*readers).share, keys, args)
+	}
 	locks := keys
 	if len(args) > 2 && integer(args[2]) > 0 {
 		locks = keys[:len(keys)/2]
@@ -212,7 +228,7 @@ func (s *Store) guard(keys, args []string) any {
 		case e.list:
 			return wrongType
 		case left > 0 && (!ok || e.value == args[0]):
-			return Failure("PAUSED " + strconv.FormatInt(left, 10))
+			return paused
 		}
 	}
 	return s.acquire(keys, args)
@@ -245,7 +261,7 @@ func (s *Store) acquire(keys, args []string) any {
 			}
 			longest = max(longest, left)
 			if owner != nil {
-				owner = ownerOf(e.value)
+				owner = describe(e.value)
 			}
 			held = append(held, int64(i+1))
 		}
@@ -287,8 +303,11 @@ func (s *Store) acquire(keys, args []string) any {
 	return int64(fence)
 }
 
-// ownerOf returns the label in a token, or nil.
-func ownerOf(token string) any {
+// describe returns 1 for the marker of readers, the label in a token, or nil.
+func describe(token string) any {
+	if scripts.IsShared(token) {
+		return int64(1)
+	}
 	random, label, found := strings.Cut(token, ".")
 	if !found || len(random) != 22 || len(label) > 128 || strings.Trim(random, base64url) != "" {
 		return nil
@@ -366,7 +385,8 @@ func (s *Store) callNext(key string, age, timeout time.Duration) (looks int64) {
 		if age > 0 && s.clock(time.Now()).Sub(s.queues[key][0].since) < age {
 			return looks
 		}
-		parts := strings.Split(s.queues[key][0].name, " ")
+		name := s.queues[key][0].name
+		parts := strings.Split(name, " ")
 		s.queues[key] = s.queues[key][1:]
 		if len(parts) != 3 {
 			continue
@@ -374,9 +394,9 @@ func (s *Store) callNext(key string, age, timeout time.Duration) (looks int64) {
 		process, number, needs := parts[0], parts[1], max(timeout, milliseconds(parts[2]))
 		if strings.HasPrefix(process, scripts.Mute) {
 			looks = needs.Milliseconds()
-			s.called[key] = call{process, s.end(needs)}
+			s.called[key] = call{claimant(name), s.end(needs)}
 		} else if s.Publish("redlock:call:"+process, number) > 0 {
-			s.called[key] = call{process, s.end(needs)}
+			s.called[key] = call{claimant(name), s.end(needs)}
 			return needs.Milliseconds()
 		}
 	}
@@ -404,11 +424,16 @@ func (s *Store) queue(key string, args []string) any {
 			s.queues[key] = s.queues[key][1:]
 		}
 	}
-	if e, held := s.find(key); held {
+	process := claimant(name)
+	if e, held := s.find(key); scripts.IsShared(e.value) {
+		if process != "" && s.called[key].process == process {
+			delete(s.called, key)
+		}
+		return []any{int64(at), s.pttl(e), int64(0), int64(1)}
+	} else if held {
 		return []any{int64(at), s.pttl(e), int64(0)}
 	}
 	called := int64(0)
-	process, _, _ := strings.Cut(name, " ")
 	switch coming := s.called[key]; {
 	case args[3] == "1":
 		s.called[key] = call{"", s.end(milliseconds(args[2]))}

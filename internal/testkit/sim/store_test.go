@@ -28,13 +28,15 @@ func TestAStoreDoesWhatTheLuaDoes(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(t, rand.New(rand.NewPCG(seed, worker)))
-				for range 1500 {
+				for range 1200 {
 					p.step()
 				}
 				for _, kind := range []string{
 					"acquire 0", "acquire 3", "acquire refused", "acquire ERR fe",
 					"renew -1", "renew 0", "renew 1", "release 0", "release 1", "release 2",
 					"confirm 0", "confirm 1", "guard 0", "guard refused", "guard PAUSED",
+					"share 0", "share refused", "guard_share 0", "guard_share PAUSED", "reshare -1", "reshare 0", "reshare 1",
+					"unshare -1", "unshare 0", "unshare 1", "unshare refused", "turns 0", "turns 1",
 				} {
 					for more := 0; p.replies[kind] == 0; more++ {
 						require.Less(t, more, 15_000, "%s was never seen, but %v", kind, p.replies)
@@ -124,6 +126,8 @@ func (p *pair) step() {
 			p.node.Delete(key)
 			p.store.Delete(key)
 		}
+	case roll < 9:
+		p.readers(key)
 	default:
 		p.call()
 	}
@@ -178,7 +182,7 @@ func (p *pair) call() {
 		keys = append(keys, someKeys[i])
 	}
 	token := pick(r, someTokens)
-	if holder, _, held := p.store.Get(keys[0]); held && r.IntN(2) == 0 {
+	if holder, _, held := p.store.Get(keys[0]); held && !scripts.IsShared(holder) && r.IntN(2) == 0 {
 		token = holder
 		if r.IntN(2) == 0 { // all of them, or what is asked of several is hardly ever theirs
 			keys = keys[:1]
@@ -212,8 +216,50 @@ func (p *pair) call() {
 	case 8, 9:
 		call = scripts.Confirm(keys, token, scripts.Fencing{Least: number, TTL: p.ttl()})
 	}
+	p.run(call)
+}
+
+// readers makes several calls for one key, so that readers meet each other.
+func (p *pair) readers(key string) {
+	p.t.Helper()
+	r := p.random
+	sets := []string{"redlock:readers:" + key, "redlock:writers:" + key}
+	p.node.SetClock(0) // turns does not expect a time before 1970
+	p.store.SetClock(0)
+	for range 8 {
+		token := pick(r, someTokens[:3])
+		waiter := scripts.Waiter(pick(r, []string{someTokens[0], token, scripts.Mute}), pick(r, []string{"1", "2r", "3r"}), p.ttl())
+		call := pick(r, []*scripts.Call{
+			scripts.Share(key, token, p.ttl()), scripts.Share(key, token, p.ttl()), scripts.RefillShare(key, token, p.ttl()),
+			scripts.RenewShare(key, token, p.ttl()), scripts.RenewShare(key, token, time.Duration(r.IntN(2))*p.ttl()),
+			scripts.ReleaseShare(key, token), scripts.ReleaseShare(key, token).CallingNext(0, p.ttl()),
+			scripts.Bar(key, token, p.ttl()), scripts.Unbar(key, token), scripts.Admit(key),
+			scripts.Join(key, waiter, 0, p.ttl(), false),
+		})
+		p.run(call)
+		p.equal(key)
+		for _, set := range sets {
+			scores, err := redis.Int64Map(p.conn.Do("ZRANGE", set, 0, -1, "WITHSCORES"))
+			require.NoError(p.t, err)
+			require.Equal(p.t, scores, p.store.Scores(set), "%s after %s %v", set, call.Script.Name, call.Args)
+		}
+		if r.IntN(20) == 0 {
+			p.node.Delete(sets[0])
+			p.store.Delete(sets[0])
+		}
+		time.Sleep(time.Duration(r.IntN(3)) * 5 * time.Millisecond)
+	}
+}
+
+// run makes a call on both, perhaps guarded or bare, and compares the replies.
+func (p *pair) run(call *scripts.Call) {
+	p.t.Helper()
+	r := p.random
 	if r.IntN(3) == 0 {
 		call = scripts.Guard{Pause: 20 * time.Millisecond, Linger: p.ttl() / 4}.Protect(call)
+	}
+	for call.Bare != nil && r.IntN(3) == 0 {
+		call = call.Bare
 	}
 	var text []string
 	for _, arg := range call.Args {

@@ -36,6 +36,8 @@ type plan struct {
 	long   bool
 	pauses bool
 	closes bool
+	// readers is the fraction of the locks on one name that are shared.
+	readers float64
 	// drift is by what fraction the clocks of clients run slower than those of
 	// nodes, or the other way round, at the most.
 	drift float64
@@ -69,6 +71,7 @@ func drawPlan(r *rand.Rand) plan {
 		drift:   redlock.DefaultDriftFactor,
 		wrong:   pick(r, []float64{0, 0.5, 1}),
 		misled:  r.IntN(8) == 0,
+		readers: pick(r, []float64{0, 0, 0.4, 0.8}),
 	}
 	if p.forgets || p.misled {
 		p.long = false
@@ -76,6 +79,16 @@ func drawPlan(r *rand.Rand) plan {
 	p.sick = r.Perm(p.nodes)[:(p.nodes-1)/2]
 	return p
 }
+
+// role draws whether a lock on one name is shared, and adds the options for that.
+func (p *plan) role(r *rand.Rand, options ...redlock.LockOption) []redlock.LockOption {
+	if r.Float64() < p.readers {
+		return append(options, asReader...)
+	}
+	return options
+}
+
+var asReader = []redlock.LockOption{redlock.WithShared(true), redlock.WithFencing(false)}
 
 // calm says that nothing happens that could make a node fail to answer in time.
 func (p *plan) calm() bool { return p.reach == noNode && p.steady && !p.pauses }
@@ -212,9 +225,9 @@ func (w *world) executed(node, client int, script *scripts.Script, keys, args []
 	defer w.mu.Unlock()
 	w.logScriptLocked(node, client, script, keys, args, reply)
 	answer, refused := reply.([]any)
-	if !refused {
+	if !refused || script.Name == "unshare" {
 		if script.Name == "acquire" {
-			w.grants[refusalOf(node, client, slices.DeleteFunc(slices.Clone(keys), isCounter), "")] = time.Now()
+			w.grants[refusalOf(node, client, slices.DeleteFunc(slices.Clone(keys), isSideKey), "")] = time.Now()
 		}
 		return
 	}
@@ -224,14 +237,14 @@ func (w *world) executed(node, client int, script *scripts.Script, keys, args []
 		}
 		return
 	}
-	names := slices.DeleteFunc(slices.Clone(keys), isCounter)
+	names := slices.DeleteFunc(slices.Clone(keys), isSideKey)
 	w.refusals[refusalOf(node, client, names, "")] = time.Now()
 	for _, i := range answer[2:] {
 		w.refusals[refusalOf(node, client, names, names[i.(int64)-1])] = time.Now()
 	}
 }
 
-func isCounter(key string) bool { return strings.HasPrefix(key, "redlock:fence:") }
+func isSideKey(key string) bool { return strings.HasPrefix(key, scripts.Reserved) }
 
 // befall is what happens to the nodes, until the clients are done.
 func (w *world) befall(r *rand.Rand, over <-chan struct{}) {
