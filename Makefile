@@ -156,7 +156,7 @@ backend: ## say which nodes the integration tests would use, and why
 # A quick or partial run (BENCHFLAGS=-quick, BENCHFLAGS="-rows 'pair|hung'") prints its tables and keeps nothing.
 .PHONY: bench
 bench: check-go ## compare with other lock libraries on local nodes, and keep the tables in docs/benchmarks.md
-	cd bench && go run . -docs ../docs $(BENCHFLAGS)
+	cd bench && go run -tags etcd . -docs ../docs $(BENCHFLAGS)
 
 .PHONY: bench-go
 bench-go: check-go ## run the Go benchmarks of every module

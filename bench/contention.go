@@ -16,13 +16,11 @@ import (
 	"github.com/redquorum/go-redlock/internal/info"
 )
 
-// contention is the key of the contests.
-const contention = "contention"
+const aboutContention = `Each client acquires and releases the same lock in a loop. A client of redsync or redislock usually wins again at
+once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.`
 
 // A contest is what became of many clients that competed for one lock, each as in a process of its own.
 type contest struct {
-	subject           string
-	clients           int
 	rate              float64 // acquisitions a second
 	changes           float64 // of holder, a second
 	commands          float64 // for each acquisition, to all nodes together
@@ -30,17 +28,15 @@ type contest struct {
 }
 
 // contests lets clients of each library compete for one lock.
-func contests(ctx context.Context, n *nodes, quick bool, progress func(string, ...any)) (all []contest, err error) {
+func contests(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
+	t := table{title: "One lock, many clients", about: aboutContention}
 	d := 4 * time.Second
 	if quick {
 		d = 100 * time.Millisecond
 	}
 	five := n.healthy
-	for _, clients := range []int{2, 8, 32, 256} {
-		for _, s := range []struct {
-			name string
-			open opener
-		}{
+	for _, clients := range []int{2, 32, 256} {
+		for _, s := range []peer{
 			{nameOurs, func() (locks, error) { return openOurs(five) }},
 			{nameRedsync, openedRedigo(five)},
 			{nameBSM, func() (locks, error) { return openBSM(five[0], 1), nil }},
@@ -48,14 +44,17 @@ func contests(ctx context.Context, n *nodes, quick bool, progress func(string, .
 		} {
 			c, err := compete(ctx, s.open, clients, d, five)
 			if err != nil {
-				return nil, fmt.Errorf("%d clients of %s: %w", clients, s.name, err)
+				return t, fmt.Errorf("%d clients of %s: %w", clients, s.name, err)
 			}
-			c.subject = s.name
 			progress("    %d clients, %s: %.0f acquisitions/s", clients, s.name, c.rate)
-			all = append(all, c)
+			row := fmt.Sprintf("%d clients, %s", clients, s.name)
+			t.set(row, "acquisitions/s", "%.0f", c.rate)
+			t.set(row, "changes of holder/s", "%.0f", c.changes)
+			t.set(row, "commands each", "%.1f", c.commands)
+			t.set(row, "shares", "%.2f – %.2f", c.smallest, c.largest)
 		}
 	}
-	return all, nil
+	return t, nil
 }
 
 func compete(ctx context.Context, open opener, clients int, d time.Duration, addrs []string) (c contest, err error) {
@@ -111,7 +110,7 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	wg.Wait()
 	fair := total / float64(clients)
 	return contest{
-		clients: clients, rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / total,
+		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / total,
 		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair,
 	}, errors.Join(append(failures, err, err2)...)
 }

@@ -66,6 +66,9 @@ func openFloor(addrs []string, goroutines int) (_ *floor, err error) {
 		f.acquires = append(f.acquires, request{"EVALSHA", append([]any{hashes["acquire"]}, acquire.Args...)})
 		f.releases = append(f.releases, request{"EVALSHA", append([]any{hashes["release"]}, release.Args...)})
 	}
+	if len(f.nodes) == 1 {
+		return f, nil
+	}
 	for _, n := range f.nodes {
 		f.readers.Go(func() { f.read(n) })
 	}
@@ -103,9 +106,7 @@ func (f *floor) loop(goroutines int, d time.Duration) (tally, error) {
 					return t, err
 				}
 			}
-			select {
-			case <-f.done:
-			case err := <-f.failed:
+			if err := f.await(len(calls)); err != nil {
 				return t, err
 			}
 		}
@@ -113,6 +114,24 @@ func (f *floor) loop(goroutines int, d time.Duration) (tally, error) {
 	}
 	t.elapsed = time.Since(start)
 	return t, nil
+}
+
+// await waits until so many calls are decided. With one node it reads the replies itself, as a lone caller does.
+func (f *floor) await(calls int) error {
+	if len(f.nodes) > 1 {
+		select {
+		case <-f.done:
+			return nil
+		case err := <-f.failed:
+			return err
+		}
+	}
+	for range calls {
+		if _, err := f.nodes[0].Receive(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (f *floor) close() error {

@@ -6,7 +6,7 @@
 //	go run . -quick                 the same, seconds; the figures are only good to see that it works
 //	go run . -rows 'pair|hung'      some rows
 //	go run . -list                  what rows there are
-//	go run . -docs ../docs          keep a whole run in benchmarks.md and benchmarks.svg there
+//	go run . -docs ../docs          keep a whole run in benchmarks.md there
 //
 // It starts redis-server processes of its own.
 package main
@@ -69,7 +69,9 @@ func run(ctx context.Context) (err error) {
 		for _, s := range scenes(n, true) {
 			fmt.Printf("%-16s %s\n", s.key, s.title)
 		}
-		fmt.Printf("%-16s %s\n", contention, "many clients, one lock")
+		for _, s := range studies {
+			fmt.Printf("%-16s %s\n", s.key, s.title)
+		}
 		return nil
 	}
 
@@ -107,13 +109,18 @@ func run(ctx context.Context) (err error) {
 		}
 		rep.figures = append(rep.figures, figures...)
 	}
-	if rows.MatchString(contention) {
-		progress("%s: many clients, one lock", contention)
-		if rep.contests, err = contests(ctx, n, *quick, progress); err != nil {
-			return err
+	for _, s := range studies {
+		if !rows.MatchString(s.key) {
+			continue
 		}
+		progress("%s: %s", s.key, s.title)
+		t, err := s.run(ctx, n, *quick, progress)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.key, err)
+		}
+		rep.tables = append(rep.tables, t)
 	}
-	if len(rep.outcomes)+len(rep.figures)+len(rep.contests) == 0 {
+	if len(rep.outcomes)+len(rep.figures)+len(rep.tables) == 0 {
 		return fmt.Errorf("-rows %q matches no key of -list", *pattern)
 	}
 	rep.heading = heading(n.healthy[0], load, began, *quick)
@@ -126,10 +133,7 @@ func run(ctx context.Context) (err error) {
 		progress("not kept: only a whole run is")
 		return nil
 	}
-	return errors.Join(
-		os.WriteFile(filepath.Join(*docs, "benchmarks.md"), []byte(rep.markdown()), 0o644),
-		os.WriteFile(filepath.Join(*docs, "benchmarks.svg"), []byte(rep.svg()), 0o644),
-	)
+	return os.WriteFile(filepath.Join(*docs, "benchmarks.md"), []byte(rep.markdown()), 0o644)
 }
 
 // startNodes returns the nodes and what ends them.
@@ -194,7 +198,7 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	versions := []string{runtime.Version(), server}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, dep := range info.Deps {
-			for _, known := range []string{"redsync", "redislock", "redigo", "go-redis/v9", "rueidis"} {
+			for _, known := range []string{"redsync", "redislock", "redigo", "go-redis/v9", "rueidis", "etcd/client/v3"} {
 				if strings.Contains(dep.Path, known) {
 					versions = append(versions, dep.Path+" "+dep.Version)
 				}
@@ -208,29 +212,17 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	return []string{
 		"# Benchmarks", "",
 		"The last whole run of the comparison in [bench/](../bench). Written by " + how + "; do not edit.", "",
-		"![time per pair, compared with go-redlock](benchmarks.svg)", "",
 		fmt.Sprintf("- %s, took %s", began.UTC().Format("2006-01-02 15:04 UTC"), time.Since(began).Round(time.Second)),
 		fmt.Sprintf("- %s, %d cores, %s/%s; load average %s at the start, %s at the end", cpu, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH,
 			load, loadAverage()),
 		"- " + strings.Join(versions, ", "), "",
-		"All nodes and clients run on this machine. Unless a row says otherwise there is no network latency, so the figures mostly show CPU",
-		"time, including the nodes'.",
-		"There are five nodes unless a row says otherwise. A time is a round's duration divided by its acquire-release pairs; with 64 goroutines,",
-		"the latency of each pair is higher. Times are medians of several short rounds, in which the subjects take turns. Ratios",
-		"compare with the first subject of the case: more than 1 is slower. A ratio is the median over the rounds, so it can differ from the",
-		"ratio of the times shown.",
-		"",
-		"- Every pair uses a new name (except for the floor), and makes one attempt: `TryAcquire`, `TryLockContext`, `Obtain`.",
-		fmt.Sprintf("- %d of the allocations are the benchmark's own.", ownAllocs),
-		fmt.Sprintf("- All clients have a timeout of %s and locks with a TTL of %s. redigo pools keep up to %d idle connections. Everything else is default.", nodeTimeout, lockTTL, idleConns),
-		"- *redislock* and *rueidislock* use one node, and have no quorum.",
-		"- The *floor* sends the same commands without the library: one loop writes those of all goroutines to one connection for each node, and counts",
-		"  the replies.",
-		"- A *hung* node accepts connections and never replies. A node that is *away* is behind a proxy that makes each round trip",
-		"  longer by that time.",
-		"- *Processes* in the second table are separate clients in one process.",
-		"- Where clients wait, redsync has its default delays, but no limit. A redsync client that releases a lock and acquires it again at once usually",
-		"  wins, because the others sleep. With go-redlock, clients take turns.",
+		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
+		"are five nodes without persistence or network latency. redislock and rueidislock always use one node.", "",
+		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
+		"Each pair makes one attempt on a new name. The subjects take turns in short rounds, and times and ratios are medians over these.",
+		"**A ratio above 1 is slower** than the time in its row. Ratios vary by some percent between runs.", "",
+		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections. All else is default.",
+			nodeTimeout, lockTTL, idleConns),
 	}
 }
 

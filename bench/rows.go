@@ -38,7 +38,7 @@ type subject struct {
 // A row compares subjects. They are opened and warmed up before anything is measured, and then take turns.
 type row struct {
 	key, title string
-	unit       string // what an op is
+	topic      topic
 	subjects   []subject
 	rounds     int
 	round      time.Duration // of one subject; one op at the least
@@ -358,25 +358,25 @@ func pairRows(n *nodes, quick bool) []*row {
 		if r.round == 0 {
 			r.round = short
 		}
-		if r.unit == "" {
-			r.unit = "pair"
-		}
 		rows = append(rows, r)
 		return r
 	}
-	add(&row{key: "pair-1", title: "1 goroutine", subjects: subjectsAt(1, five)})
-	add(&row{key: "pair-64", title: "64 goroutines", subjects: subjectsAt(64, five)})
+	add(&row{key: "pair-1", title: "5 nodes, 1 goroutine", subjects: subjectsAt(1, five)})
+	add(&row{key: "pair-64", title: "5 nodes, 64 goroutines", subjects: subjectsAt(64, five)})
 	for _, g := range []int{1, 64} {
 		add(&row{key: fmt.Sprintf("one-%d", g), title: fmt.Sprintf("1 node, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:1])})
 		add(&row{key: fmt.Sprintf("three-%d", g), title: fmt.Sprintf("3 nodes, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:3])})
 	}
+	for _, r := range rows {
+		r.rounds, r.round = 3*r.rounds, r.round/3 // Some subjects are close, and short turns even out the noise.
+	}
 	for hung := 1; hung <= 2; hung++ {
-		steady := add(&row{key: fmt.Sprintf("hung-%d", hung), title: fmt.Sprintf("%d of 5 nodes hung", hung), rounds: min(rounds, 5)})
+		steady := add(&row{topic: topicHung, key: fmt.Sprintf("hung-%d", hung), title: fmt.Sprintf("%d of 5 nodes hung", hung), rounds: min(rounds, 5)})
 		busy := add(&row{
-			key: fmt.Sprintf("hung-%d-64", hung), title: fmt.Sprintf("%d of 5 nodes hung, 64 goroutines", hung), rounds: min(rounds, 5),
+			topic: topicHung, key: fmt.Sprintf("hung-%d-64", hung), title: fmt.Sprintf("%d of 5 nodes hung, 64 goroutines", hung), rounds: min(rounds, 5),
 		})
 		first := add(&row{
-			key: fmt.Sprintf("hung-%d-first", hung), title: fmt.Sprintf("%d of 5 nodes hung, the very first pair", hung),
+			topic: topicHung, key: fmt.Sprintf("hung-%d-first", hung), title: fmt.Sprintf("%d of 5 nodes hung, the very first pair", hung),
 			rounds: 2*rounds - 1, cold: true, note: "connecting included", // each round is a single pair
 		})
 		sick := n.sick.addrs
@@ -411,7 +411,7 @@ func pairRows(n *nodes, quick bool) []*row {
 			pairs(nameBSM, 1, func() (locks, error) { return openBSM(addrs[0], 1), nil }),
 		}})
 	}
-	add(&row{key: "renew", title: "renewal, 1 goroutine", unit: "renewal", rounds: min(rounds, 7), subjects: []subject{
+	add(&row{key: "renew", title: "one renewal, 1 goroutine", rounds: min(rounds, 7), subjects: []subject{
 		renewals(nameOurs, openedOurs(five)),
 		renewals(nameFailFast, openedRedigo(five, redsync.WithFailFast(true))),
 		renewals(nameRedsync, openedRedigo(five)),
@@ -419,29 +419,29 @@ func pairRows(n *nodes, quick bool) []*row {
 		renewals(nameBSM, func() (locks, error) { return openBSM(five[0], 1), nil }),
 	}})
 	for _, g := range []int{1, 64} {
-		add(&row{key: fmt.Sprintf("fencing-%d", g), title: fmt.Sprintf("fencing, %d goroutine%s", g, plural(g)), rounds: min(rounds, 7), subjects: []subject{
+		add(&row{topic: topicOptions, key: fmt.Sprintf("fencing-%d", g), title: fmt.Sprintf("%d goroutine%s", g, plural(g)), rounds: min(rounds, 7), subjects: []subject{
 			pairs(nameOurs, g, openedOurs(five)),
 			pairs(nameFencing, g, openedOurs(five, redlock.WithFencing(true))),
 		}})
 	}
-	add(&row{key: "guard-64", title: "failover guard, 1 node, 64 goroutines", subjects: guardSubjects(64, five)})
+	add(&row{topic: topicOptions, key: "guard-64", title: "1 node, 64 goroutines", subjects: guardSubjects(64, five)})
 	far := slices.Max(distances)
 	add(&row{
-		key: "guard-away", title: fmt.Sprintf("failover guard, 1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
+		topic: topicOptions, key: "guard-away", title: fmt.Sprintf("1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
 		note: "a third round trip would make it 1.5×",
 	})
-	add(&row{key: "shared", title: "shared lock, 1 goroutine", subjects: []subject{
+	add(&row{topic: topicOptions, key: "shared", title: "1 goroutine", subjects: []subject{
 		pairs(nameOurs, 1, openedOurs(five)), readerPairs(10, five), readerPairs(1000, five),
 	}})
 	add(&row{
-		key: "shared-away", title: fmt.Sprintf("shared lock, 5 nodes %v away", far), rounds: min(rounds, 5),
+		topic: topicOptions, key: "shared-away", title: fmt.Sprintf("5 nodes %v away", far), rounds: min(rounds, 5),
 		subjects: []subject{pairs(nameOurs, 1, openedOurs(n.distant[far])), readerPairs(10, n.distant[far])},
 	})
 	add(&row{key: "cluster-64", title: "Redis Cluster of 3 shards, 64 goroutines", subjects: []subject{
 		pairs(nameOurs, 64, openedOursSharded(n.sharded[3])),
 		pairs(nameGoRedis, 64, openedGoRedisSharded(n.sharded[3], 64)),
 	}})
-	add(&row{key: "ten", title: "10 names at once, 1 goroutine", unit: "ten pairs", rounds: min(rounds, 5), subjects: []subject{
+	add(&row{topic: topicOptions, key: "ten", title: "10 names at once, 1 goroutine", rounds: min(rounds, 5), subjects: []subject{
 		of(nameOursTenAll, 1, openedOurs(five), allAtOnce),
 		of(nameOneByOne, 1, openedOurs(five), oneByOne),
 		of(nameTheirTen, 1, openedRedigo(five), oneByOne),

@@ -212,9 +212,6 @@ func pair(ctx context.Context, l locks, name string) error {
 // fail later.
 var freshNames atomic.Int64
 
-// ownAllocs are the allocations of the benchmark itself for each pair: two are the name's, one the loop's.
-const ownAllocs = 3
-
 func freshName() string {
 	return string(strconv.AppendInt([]byte("bench-"), freshNames.Add(1)+1e9, 10))
 }

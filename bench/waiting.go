@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A figure is a line of the second table: what is no time per pair.
+// A figure is a line of the table about waiting: what is no time per pair.
 type figure struct {
 	title        string
 	ours, theirs string

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// A peer is a library with its servers.
+type peer struct {
+	name string
+	open opener
+}
+
+const aboutDurable = `Three nodes with [deploy/redis.conf](../deploy/redis.conf), and three etcd members with their defaults and
+concurrency.Mutex. All sync each write to the same disk, that of the temporary directory. go-redlock uses fencing, because etcd's
+revisions provide that too. Figures are per second, so more is better.
+
+etcd guarantees more. Its locks are entries of a linearizable log: waiters get them in strict order, revisions grow whatever
+the clocks show, a transaction can depend on holding the lock, and members can be replaced without telling clients. Its
+leases expire by time too, so a paused holder needs fencing there as well.`
+
+// durable compares locks that survive a crash of all servers.
+func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table, err error) {
+	var lab servers.Lab
+	etcd, stop, errEtcd := startEtcd()
+	defer func() { err = errors.Join(err, stop(), lab.Close()) }()
+	var addrs []string
+	for range 3 {
+		s, err := lab.ServerFrom("../deploy/redis.conf")
+		if err != nil {
+			return t, err
+		}
+		addrs = append(addrs, s.Addr())
+	}
+	t = table{title: "Every write on disk", about: aboutDurable}
+	peers := []peer{{nameOurs, openedOurs(addrs, redlock.WithFencing(true))}, {nameRedsync, openedRedigo(addrs)}}
+	switch {
+	case errEtcd == nil:
+		peers = append(peers, *etcd)
+	case errors.Is(errEtcd, exec.ErrNotFound) && os.Getenv("CI") != "true":
+		t.about += "\n\netcd was not measured: " + oneLine(errEtcd)
+	default:
+		return t, errEtcd
+	}
+	rounds, round := 7, 400*time.Millisecond
+	if quick {
+		rounds, round = 1, 50*time.Millisecond
+	}
+	for _, g := range []int{1, 64} {
+		r := &row{rounds: rounds, round: round}
+		for _, p := range peers {
+			r.subjects = append(r.subjects, pairs(p.name, g, p.open))
+		}
+		results, err := measure(ctx, r, progress)
+		if err != nil {
+			return t, err
+		}
+		for _, res := range results {
+			t.set(fmt.Sprintf("pairs, %d goroutine%s", g, plural(g)), res.subject, "%.0f%s", 1/res.median().Seconds(), res.failed())
+		}
+	}
+	for _, p := range peers {
+		c, err := compete(ctx, p.open, 16, 10*round, nil)
+		if err != nil {
+			return t, fmt.Errorf("%s: %w", p.name, err)
+		}
+		t.set("acquisitions of one lock by 16 clients", p.name, "%.0f", c.rate)
+		t.set("of those, hand-overs to another client", p.name, "%.0f", c.changes)
+	}
+	return t, nil
+}

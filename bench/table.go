@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A table is a section of the report. Rows and columns appear in the order in which they were first set.
+type table struct {
+	title, about  string
+	rows, columns []string
+	cells         map[position]string
+}
+
+type position struct{ row, column string }
+
+type logf = func(format string, args ...any)
+
+// studies are the measurements that make a table each.
+var studies = []struct {
+	key, title string
+	run        func(ctx context.Context, n *nodes, quick bool, progress logf) (table, error)
+}{
+	{"contention", "many clients, one lock", contests},
+	{"durable", "nodes that sync every write, and etcd", durable},
+	{"held", "many renewed locks", manyHeld},
+}
+
+func (t *table) set(row, column, format string, args ...any) {
+	if t.cells == nil {
+		t.cells = map[position]string{}
+	}
+	if !slices.Contains(t.rows, row) {
+		t.rows = append(t.rows, row)
+	}
+	if !slices.Contains(t.columns, column) {
+		t.columns = append(t.columns, column)
+	}
+	t.cells[position{row, column}] = fmt.Sprintf(format, args...)
+}
+
+func (t *table) markdown() string {
+	if len(t.rows) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", t.title, t.about)
+	fmt.Fprintf(&b, "| | %s |\n|---|%s\n", strings.Join(t.columns, " | "), strings.Repeat("--:|", len(t.columns)))
+	for _, row := range t.rows {
+		b.WriteString("| " + row)
+		for _, column := range t.columns {
+			b.WriteString(" | " + t.cells[position{row, column}])
+		}
+		b.WriteString(" |\n")
+	}
+	return b.String()
+}
