@@ -88,9 +88,9 @@ func (p *Pool) cureLocked(l *link, c *Call, refusal error) bool {
 }
 
 // transientLocked hides a refusal from [Permanent] if it is likely to pass: the address may have led
-// to a master before and may soon do so again, or the next credentials may be better.
+// to a master before and may soon do so again, Sentinels may lag, or the next credentials may be better.
 func (p *Pool) transientLocked(l *link, refusal error) error {
-	wasMaster := p.master || p.config.Clock.Elapsed()-l.since >= maxPause
+	wasMaster := p.master || p.address.MasterName != "" || p.config.Clock.Elapsed()-l.since >= maxPause
 	if wasMaster && hasCode(refusal, "READONLY") || p.config.Credentials != nil && hasAnyCode(refusal, loggedOut) {
 		return errors.New(refusal.Error())
 	}

@@ -199,9 +199,11 @@ func (c *contender) won(k *Lock) {
 	c.locker.pacer.reachedQuorum()
 	c.local.asking.Store(0)
 	c.local.outage = 0
-	here := c.locker.heldBy(c.target, c.names, c.config.TTL) // for those who give up before the next has asked
-	here.Refused = 0
-	c.local.note(here, c.locker.now())
+	if !c.config.Shared {
+		here := c.locker.heldBy(c.target, c.names, c.config.TTL) // for those who give up before the next has asked
+		here.Refused = 0
+		c.local.note(here, c.locker.now())
+	}
 	if c.met {
 		k.waited, k.waitedFor = max(k.attempt.began-c.asked, 1), c.wanted
 	}

@@ -64,6 +64,7 @@ func (f *fleet) loseMinority() {
 	mend := f.inflict(pick(f.random, []fault{crash, hang, blackHole}), f.someNodes(f.nodes/2)...)
 	time.Sleep(redlock.DefaultTTL + between(f.random, 0, 3*time.Second))
 	mend()
+	time.Sleep(4 * redlock.DefaultNodeTimeout) // A handshake that fell into a black hole must time out.
 }
 
 // restartInTurn restarts every node as docs/operations.md says, while others wait for held locks.
