@@ -177,3 +177,14 @@ func TestANameHasMovedWhenItResolvesToOtherHostsOnly(t *testing.T) {
 	ips, failure = nil, errors.New("the resolver is down")
 	assert.False(t, moved())
 }
+
+func TestAReplicaIsAPermanentFailureUnlessSentinelsHaveNamedIt(t *testing.T) {
+	for address, permanent := range map[string]bool{"fake:6379": true, "redis+sentinel://fake/locks": false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := serve(t, &fake{handle: func(int, net.Conn, []string) string { return "-READONLY a replica\r\n" }})
+			err := newRig(t, address, withDialer(f.dial)).call(t, acquire("key", "token")).Err
+			require.ErrorContains(t, err, "READONLY")
+			assert.Equal(t, permanent, pool.Permanent(err))
+		})
+	}
+}

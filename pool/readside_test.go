@@ -55,7 +55,7 @@ func (c loneCaller) ask(t *testing.T, reply string) int {
 	t.Helper()
 	c.replies <- reply
 	id := int(c.next.Add(1))
-	assert.NoError(t, c.Enqueue(pool.Call{Script: renew(), To: c.box, Node: id, Began: c.clock.Elapsed()}))
+	require.NoError(t, c.Enqueue(pool.Call{Script: renew(), To: c.box, Node: id, Began: c.clock.Elapsed()}))
 	c.FlushAndRead(t.Context())
 	return id
 }

@@ -72,7 +72,7 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 		k.attempt = k.newRequest(op, now)
 		k.attempt.done = done
 		k.sendLocked(now, first(now))
-		k.out.awaited = ctx
+		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 	})
 	var tooLate <-chan time.Time
 	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {

@@ -31,7 +31,7 @@ func (k *Lock) Release(ctx context.Context) error {
 	k.step(func(now time.Duration) {
 		if open && !k.lease.Released {
 			k.releaseLocked(now)
-			k.out.awaited = ctx
+			k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 		}
 		r, err = k.release, k.ended
 	})
