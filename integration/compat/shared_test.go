@@ -60,7 +60,7 @@ func (r rollout) testReadersWaiting(t *testing.T) {
 	var readers errgroup.Group
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	for range 2 {
+	for _, l := range []*redlock.Locker{l, r.locker(t)} {
 		readers.Go(func() error {
 			_, err := l.Acquire(ctx, t.Name(), shared)
 			return err

@@ -102,7 +102,7 @@ func TestAnHourOfEverything(t *testing.T) {
 	setups.Wait()
 }
 
-func endure(t *testing.T, s setup) { //nolint:thelper // it is the test
+func endure(t *testing.T, s setup) {
 	processes := s.processes
 	judge := nodes.Start(t, 1).Node(0)
 	_, err := judge.Do("MSET", "entered", 0, "together", 0) // on a busy machine it can take a while until somebody enters

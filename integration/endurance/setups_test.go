@@ -74,18 +74,21 @@ func hurt(some []*nodes.Node) func() error {
 	}
 }
 
-// persist repeats a step until it succeeds, for longer than Sentinels need to repeat an election.
+// persist repeats a step until it succeeds, for long enough that a busy machine is no reason to fail.
 func persist(step func() error) error {
-	for deadline := time.Now().Add(7 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
 		if err := step(); err == nil || time.Now().After(deadline) {
 			return err
 		}
 	}
 }
 
+// do persists, because Sentinels disconnect the clients of a server whose role they change.
 func do(s server, command string, args ...any) error {
-	_, err := s.Do(command, args...)
-	return err
+	return persist(func() error {
+		_, err := s.Do(command, args...)
+		return err
+	})
 }
 
 // reports returns an error unless a field of the server's INFO has the value.
@@ -166,7 +169,7 @@ func switchMaster(shard *servers.Group) error {
 		return err
 	}
 	return persist(func() error {
-		_ = do(replica, "CLUSTER", "FAILOVER") // It is refused once an earlier one has succeeded.
+		_, _ = replica.Do("CLUSTER", "FAILOVER") // It is refused once an earlier one has succeeded.
 		time.Sleep(ttl)
 		return reports(replica, "role", "master")
 	})
@@ -179,7 +182,7 @@ func moveSlot(slot int, source, target *servers.Group) error {
 	fromID, errFromID := redis.String(from.Do("CLUSTER", "MYID"))
 	toID, errToID := redis.String(to.Do("CLUSTER", "MYID"))
 	setSlot := func(s server, state, id string) error {
-		return persist(func() error { return do(s, "CLUSTER", "SETSLOT", slot, state, id) })
+		return do(s, "CLUSTER", "SETSLOT", slot, state, id)
 	}
 	err := errors.Join(errFrom, errTo, errFromID, errToID, setSlot(to, "IMPORTING", fromID), setSlot(from, "MIGRATING", toID))
 	host, port, _ := net.SplitHostPort(to.Addr())
