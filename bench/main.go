@@ -219,7 +219,7 @@ func heading(node, load string, began time.Time, quick bool) []string {
 		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
 		"are five nodes without persistence or network latency. redislock and rueidislock always use one node.", "",
 		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
-		"Each pair makes one attempt on a new name. The subjects take turns in short rounds, and times and ratios are medians over these.",
+		"Each pair makes one attempt on a new name. The subjects take turns in rounds of 250 ms, and times and ratios are medians over these.",
 		"**A ratio above 1 is slower** than the time in its row. Ratios vary by some percent between runs.", "",
 		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections. All else is default.",
 			nodeTimeout, lockTTL, idleConns),

@@ -367,9 +367,6 @@ func pairRows(n *nodes, quick bool) []*row {
 		add(&row{key: fmt.Sprintf("one-%d", g), title: fmt.Sprintf("1 node, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:1])})
 		add(&row{key: fmt.Sprintf("three-%d", g), title: fmt.Sprintf("3 nodes, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:3])})
 	}
-	for _, r := range rows {
-		r.rounds, r.round = 3*r.rounds, r.round/3 // Some subjects are close, and short turns even out the noise.
-	}
 	for hung := 1; hung <= 2; hung++ {
 		steady := add(&row{topic: topicHung, key: fmt.Sprintf("hung-%d", hung), title: fmt.Sprintf("%d of 5 nodes hung", hung), rounds: min(rounds, 5)})
 		busy := add(&row{
