@@ -19,7 +19,8 @@ type peer struct {
 }
 
 const aboutDurable = `Three nodes with [deploy/redis.conf](../deploy/redis.conf), and three etcd members with their defaults and
-concurrency.Mutex. All sync each write to the same disk, that of the temporary directory. go-redlock uses fencing, because etcd's
+concurrency.Mutex, with one session for each client. All sync each write to TMPDIR, which must be on a disk.
+go-redlock uses fencing, because etcd's
 revisions provide that too. Figures are per second, so more is better.
 
 etcd guarantees more. Its locks are entries of a linearizable log: waiters get them in strict order, revisions grow whatever

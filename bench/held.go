@@ -11,15 +11,16 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutHeld = `One Locker holds and renews the locks on three nodes, with a TTL of 10 s, and is watched for 20 s. Memory is the
-growth of the live heap by then. Commands are those of each node, where a renewal counts as four: the script and three within it.`
+const aboutHeld = `One Locker holds and renews the locks on three nodes, with a TTL of 10 s, and is watched for %v. Memory is the
+growth of the live heap by then. Commands are those of each node, where a renewal counts as four: the script and three within it.
+The larger case needs an otherwise idle machine: without the capacity for their renewals, locks expire.`
 
 func manyHeld(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
-	t := table{title: "Many held locks", about: aboutHeld}
 	counts, d := []int{10_000, 100_000}, 2*lockTTL
 	if quick {
 		counts, d = []int{1000}, lockTTL/2
 	}
+	t := table{title: "Many held locks", about: fmt.Sprintf(aboutHeld, d)}
 	for _, count := range counts {
 		if err := hold(ctx, &t, n.healthy[:3], count, d); err != nil {
 			return t, err

@@ -44,7 +44,7 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
-	quick := flag.Bool("quick", false, "take seconds")
+	quick := flag.Bool("quick", false, "use short rounds")
 	pattern := flag.String("rows", "", "run the rows whose key matches this regular expression")
 	list := flag.Bool("list", false, "list the rows")
 	docs := flag.String("docs", "", "keep the report of a whole run in `directory`")

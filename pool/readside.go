@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"net"
 	"os"
 	"syscall"
 	"time"
@@ -28,6 +27,9 @@ const (
 	// maxVacancy is how long the goroutine stays away from an unused connection, at most. It then
 	// notices again when the server closes it.
 	maxVacancy = 20 * time.Millisecond
+	// maxUnwatched is the longest vacancy after which a writer need not look at the socket first.
+	// The goroutine can take as long to wake up.
+	maxUnwatched = 100 * time.Microsecond
 )
 
 type readOwner uint8
@@ -43,6 +45,7 @@ type readSide struct {
 	owner    readOwner
 	wanted   bool          // a lone caller has come since the goroutine last looked
 	recalled chan struct{} // closed when the goroutine is the owner again
+	since    time.Duration // when the vacancy began
 	deadline time.Time     // of the connection; used by the owner only
 }
 
@@ -69,7 +72,7 @@ func (p *Pool) borrow() *link {
 	}
 	alone := p.flight.len() == 0 && p.waiting.len() == 1
 	quick := p.roundTrip < nearby && p.config.Timeout > maxBorrow
-	l.readSide.wanted = alone && quick && l.wire != nil && hasDeadlines(l.wire.Conn)
+	l.readSide.wanted = alone && quick && canPeek && l.wire.socket() != nil
 	if !l.readSide.wanted || l.readSide.owner != vacant {
 		return nil
 	}
@@ -77,14 +80,28 @@ func (p *Pool) borrow() *link {
 	return l
 }
 
-// hasDeadlines reports whether a read is known to end at its deadline, and to leave the connection
-// usable. A tunnel may do neither.
-func hasDeadlines(conn net.Conn) bool {
+// socket returns the socket below the wire, or nil. Only there is a read known to end at its
+// deadline, and to leave the connection usable.
+func (w *wire) socket() syscall.Conn {
+	if w == nil {
+		return nil
+	}
+	conn := w.Conn
 	if encrypted, ok := conn.(*tls.Conn); ok {
 		conn = encrypted.NetConn()
 	}
-	_, isSocket := conn.(syscall.Conn)
-	return isSocket
+	socket, _ := conn.(syscall.Conn)
+	return socket
+}
+
+var errDisturbed = errors.New("the server closed an idle connection, or sent a reply without a call")
+
+// disturbedLocked reports whether the server has hung up or spoken during a vacancy. A writer asks
+// first, or its call would be lost, or would take those bytes for its reply.
+func (p *Pool) disturbedLocked(l *link) bool {
+	s := &l.readSide
+	unwatched := s.owner != ownedByGoroutine && p.flight.len() == 0 && p.config.Clock.Elapsed()-s.since > maxUnwatched
+	return unwatched && readable(l.wire.socket())
 }
 
 // awaitReply reports whether a reply can be received without blocking.
@@ -121,7 +138,7 @@ func (p *Pool) interrupt(l *link) {
 func (p *Pool) giveBack(l *link, received bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.readSide.owner = vacant
+	l.readSide.owner, l.readSide.since = vacant, p.config.Clock.Elapsed()
 	if !received || p.link != l || p.flight.len() > 0 {
 		l.readSide.recallLocked()
 	}
@@ -148,7 +165,7 @@ func (p *Pool) lend(l *link) {
 		return
 	}
 	recalled := make(chan struct{})
-	*s = readSide{owner: vacant, recalled: recalled}
+	*s = readSide{owner: vacant, recalled: recalled, since: p.config.Clock.Elapsed()}
 	p.mu.Unlock()
 
 	look := time.NewTicker(maxVacancy / 2)

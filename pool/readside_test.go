@@ -1,10 +1,12 @@
+//go:build unix && !aix
+
 package pool_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
+	"os"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -18,10 +20,13 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// socket makes a pipe look like a connection whose deadlines can be relied on.
-type socket struct{ net.Conn }
+// socket makes a pipe look like a socket. A real one stands in where the pool peeks.
+type socket struct {
+	net.Conn
+	peeked *os.File
+}
 
-func (socket) SyscallConn() (syscall.RawConn, error) { return nil, errors.ErrUnsupported }
+func (s socket) SyscallConn() (syscall.RawConn, error) { return s.peeked.SyscallConn() }
 
 // loneCaller has a pool whose read side is vacant. The server waits for the test to say its replies.
 type loneCaller struct {
@@ -30,6 +35,7 @@ type loneCaller struct {
 
 	server  *fake
 	replies chan string
+	peer    *os.File // the other end of the socket at which the pool peeks
 }
 
 func withLoneCaller(t *testing.T, test func(t *testing.T, c loneCaller)) {
@@ -37,10 +43,15 @@ func withLoneCaller(t *testing.T, test func(t *testing.T, c loneCaller)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := loneCaller{box: newBox(), replies: make(chan string, 8)}
 		defer close(c.replies)
+		ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+		require.NoError(t, err)
+		peeked := os.NewFile(uintptr(ends[0]), "client")
+		c.peer = os.NewFile(uintptr(ends[1]), "server")
+		t.Cleanup(func() { _, _ = peeked.Close(), c.peer.Close() })
 		c.server = serve(t, &fake{handle: func(int, net.Conn, []string) string { return <-c.replies }})
 		c.rig = c.server.rig(t, withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := c.server.dial(ctx, network, addr)
-			return socket{conn}, err
+			return socket{conn, peeked}, err
 		}))
 		for range 2 { // to connect, and to ask for the read side
 			c.ask(t, ":0\r\n")
@@ -121,6 +132,22 @@ func TestAVacantConnectionThatDiesCostsNoCall(t *testing.T) {
 		time.Sleep(25 * time.Millisecond)
 		assert.Equal(t, 2, c.Stat().Connects, "without a call, the goroutine returns and notices it")
 	})
+}
+
+func TestNothingIsSentOnAConnectionThatWasDisturbedDuringAVacancy(t *testing.T) {
+	for _, disturb := range []func(*os.File) error{
+		func(peer *os.File) error { return syscall.Shutdown(int(peer.Fd()), syscall.SHUT_WR) },
+		func(peer *os.File) error { _, err := peer.WriteString(":0\r\n"); return err },
+	} {
+		withLoneCaller(t, func(t *testing.T, c loneCaller) {
+			require.NoError(t, disturb(c.peer))
+			time.Sleep(time.Millisecond)
+			result := c.await(t, c.ask(t, ":7\r\n"))
+			assert.Equal(t, int64(7), result.Reply)
+			assert.False(t, result.Stale)
+			assert.Equal(t, 2, c.Stat().Connects)
+		})
+	}
 }
 
 func TestASurplusReplyIsNotKeptForTheNextCaller(t *testing.T) {

@@ -85,6 +85,12 @@ func (p *Pool) moreLocked(l *link) bool {
 
 // writeLocked sends the calls that wait, with the mutex unlocked meanwhile.
 func (p *Pool) writeLocked(l *link) {
+	if p.disturbedLocked(l) {
+		p.mu.Unlock()
+		p.broken(l, errDisturbed)
+		p.mu.Lock()
+		return
+	}
 	unsent := p.takeBatchLocked(l)
 	p.mu.Unlock()
 	unsent.run()

@@ -76,7 +76,7 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 	})
 	var tooLate <-chan time.Time
 	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {
-		tooLate = time.After(useful)
+		tooLate = time.After(useful - (k.locker.now() - k.attempt.began))
 	}
 	k.locker.await(ctx, done, tooLate)
 }
