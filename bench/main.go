@@ -3,7 +3,7 @@
 // meets all of them. It prints a Markdown report, and its progress on standard error.
 //
 //	go run .                        the whole comparison, some minutes
-//	go run . -quick                 the same, seconds; the figures are only good to see that it works
+//	go run . -quick                 the same, briefly; the figures are only good to see that it works
 //	go run . -rows 'pair|hung'      some rows
 //	go run . -list                  what rows there are
 //	go run . -docs ../docs          keep a whole run in benchmarks.md there
