@@ -30,7 +30,7 @@ leases expire by time too, so a paused holder needs fencing there as well.`
 // durable compares locks that survive a crash of all servers.
 func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table, err error) {
 	var lab servers.Lab
-	etcd, stop, errEtcd := startEtcd()
+	etcd, stop, errEtcd := startEtcd() //nolint:contextcheck // an opener has its own timeout
 	defer func() { err = errors.Join(err, stop(), lab.Close()) }()
 	var addrs []string
 	for range 3 {
