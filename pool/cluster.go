@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
@@ -50,7 +51,7 @@ func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
 func (p *Pool) greetCluster(l *link) error {
 	before, _ := p.Cluster()
 	var now membership
-	if l.cluster || before != nil || hasCode(l.identity.Err, "NOPERM") || p.address.clusterOnly {
+	if l.cluster || before != nil || refusal.Of(l.identity.Err) == refusal.Forbidden || p.address.clusterOnly {
 		l.wire.admitSlotMaps(true)
 		reply, err := l.do("CLUSTER", "SLOTS")
 		if err != nil && !isReply(err) {
@@ -68,17 +69,15 @@ func (p *Pool) greetCluster(l *link) error {
 	return nil
 }
 
-// asRetry returns a cluster's refusal as a [slots.RetryError], which is not permanent. A redigo pool
-// cannot dial another server, so there the refusal stays as it is.
-func (p *Pool) asRetry(refusal error) error {
-	retry := slots.ParseRetry(replyText(refusal), p.address.Endpoint)
-	if retry == nil || p.config.Redigo != nil {
-		return refusal
-	}
-	if m, _ := p.Cluster(); m == nil && retry.To != "" { // its INFO has not said so
+// reroutes reports whether package node sends a call elsewhere after such a refusal. A redigo pool
+// cannot dial another server.
+func (p *Pool) reroutes(kind refusal.Kind) bool { return kind.Reroutes() && p.config.Redigo == nil }
+
+// noteRedirect learns from a redirect that the server belongs to a cluster, if its INFO has not said so.
+func (p *Pool) noteRedirect(kind refusal.Kind) {
+	if m, _ := p.Cluster(); m == nil && p.reroutes(kind) && (kind == refusal.Moved || kind == refusal.Ask) {
 		p.membership.Store(&membership{slots: new(slots.Map)})
 	}
-	return retry
 }
 
 // skipAskingLocked reports whether the next reply is that to the ASKING before a call.

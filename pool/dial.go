@@ -11,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 )
 
@@ -92,8 +93,10 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 	switch {
 	case p.ctx.Err() != nil:
 		return ErrClosed
-	case p.config.Credentials != nil && hasAnyCode(err, loggedOut):
-		return fmt.Errorf("credentials refused: %v", err) //nolint:errorlint // it is not permanent: the next may be better
+	case refusal.IsTransient(err):
+		return err
+	case p.config.Credentials != nil && refusal.Of(err) == refusal.LoggedOut:
+		return refusal.Transient(fmt.Errorf("credentials refused: %w", err)) // the next may be better
 	case isReply(err), errors.Is(err, errNoCredentials), errors.Is(err, errTLSTimeout):
 		return err
 	case ctx.Err() != nil:

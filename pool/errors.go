@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/gomodule/redigo/redis"
-
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
@@ -80,38 +77,6 @@ func normalise(err error) error {
 	return err
 }
 
-// permanent are the errors that last until the configuration of the client or of the server is changed.
-var permanent = []string{
-	"READONLY",    // a replica
-	"NOAUTH",      // no password given
-	"DENIED",      // protected mode
-	"WRONGPASS",   // not this one
-	"NOPERM",      // ACL
-	"MOVED",       // a cluster node
-	"CROSSSLOT",   // likewise
-	"CLUSTERDOWN", // likewise
-	"NOGUARD",     // the failover guard cannot work
-	"WRONGTYPE",   // the name is used by something else
-	"ERR unknown command",
-	"unsupported command", // Envoy
-	"ERR unsupported command",
-	"ERR WRONGPASS", // Azure
-	"ERR NOAUTH",
-	"ERR This instance has Lua scripting support disabled", // Garnet
-	"ERR No such master", // a Sentinel
-	"ERR invalid password",
-	"ERR Client sent AUTH, but no password is set",
-	"ERR AUTH <password> called without any password", // the same, since 6.0
-	"ERR wrong number of arguments",                   // a user, before 6.0 and in Kvrocks
-	"ERR DB index is out of range",
-	"ERR invalid DB index",
-	"ERR This instance has cluster support enabled",
-	"ERR SELECT is not allowed in cluster mode",
-	"ERR The user executing the script", // ACL, from within a script
-	"The user executing the script",     // the same, before 7.0
-	"ERR ACL failure in script",         // the same, since 7.2
-}
-
 // permanentAlerts are the TLS alerts with which a server refuses the client's certificate
 // or parameters (RFC 8446, section 6.2). Package tls has another type for them, with the same texts, and keeps it to itself.
 var permanentAlerts = []tls.AlertError{
@@ -132,39 +97,15 @@ func Permanent(err error) bool {
 		alert     *net.OpError          // the other side refuses us
 	)
 	switch {
+	case refusal.IsTransient(err):
+		return false
 	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, errSentinel), errors.Is(err, errNoGuard), errors.Is(err, slots.ErrSameCluster),
 		errors.Is(err, errKeyless), errors.Is(err, errSeveralNames), errors.Is(err, errNoCluster):
 		return true
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return slices.ContainsFunc(permanentAlerts, func(a tls.AlertError) bool { return a.Error() == alert.Err.Error() })
 	}
-	text := replyText(err)
-	return slices.ContainsFunc(permanent, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+	return refusal.Of(err).Permanent()
 }
-
-// scriptError is what stands before the error of a command that a script called, before Redis 7:
-// "ERR Error running script (call to f_…): @user_script:12: @user_script: 12: -READONLY You can't …".
-var scriptError = regexp.MustCompile(`^ERR Error running script \(call to \w+\): (@user_script: ?\d+: )+-?`)
-
-// withoutScript returns the error of a node as if no script had called the command.
-func withoutScript(err error) error {
-	if reply, ok := err.(redis.Error); ok { //nolint:errorlint // it comes from redigo
-		return redis.Error(scriptError.ReplaceAllString(string(reply), ""))
-	}
-	return err
-}
-
-// replyText returns the node's error, or "" if err has another cause.
-func replyText(err error) string {
-	if err == nil {
-		return "" // the usual case, and errors.As would allocate
-	}
-	var reply redis.Error
-	_ = errors.As(err, &reply)
-	return string(reply)
-}
-
-// hasCode reports whether err is a reply with this error code.
-func hasCode(err error, code string) bool { return strings.HasPrefix(replyText(err), code) }
 
 func suspectError(cause error) error { return fmt.Errorf("node is suspect: %w", cause) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -67,15 +68,17 @@ func (p *Pool) greetGuard(l *link) error {
 
 // pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the
 // guard's key has caused.
-func (p *Pool) pausedLocked(refusal error) error {
-	if p.config.FailoverGuard > 0 && crossesSlots(refusal) {
-		return fmt.Errorf("%w on a sharded server: %w", errNoGuard, refusal)
+func (p *Pool) pausedLocked(kind refusal.Kind, err error) error {
+	if p.config.FailoverGuard == 0 {
+		return err
 	}
-	left, paused := scripts.ParsePaused(replyText(refusal))
-	if !paused || p.config.FailoverGuard == 0 {
-		return refusal
+	if kind == refusal.CrossSlot {
+		return fmt.Errorf("%w on a sharded server: %w", errNoGuard, err)
 	}
-	return &PausedError{p.notePauseLocked(left)}
+	if left, paused := scripts.ParsePaused(refusal.Text(err)); paused {
+		return &PausedError{p.notePauseLocked(left)}
+	}
+	return err
 }
 
 // notePauseLocked reports a pause once, and returns what is left of it. The pool does not enforce

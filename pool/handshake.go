@@ -13,6 +13,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -54,17 +55,17 @@ func (l *link) handshake(guard bool) error {
 	sizeReply, infoReply := len(needed), len(needed)+1
 	for i := range infoReply + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
-		if i == infoReply && hasCode(err, "NOPERM") {
+		if i == infoReply && refusal.Of(err) == refusal.Forbidden {
 			reply, err = l.do("INFO", "server") // an ACL may allow this section alone
 		}
 		if err != nil && !isReply(err) {
 			return cmp.Or(refused, err) // an error that the server sent before is the reason
 		}
 		text, err := redis.String(reply, err)
-		switch {
+		switch kind := refusal.Of(err); {
 		case i == sizeReply:
-			l.sharded = hasAnyCode(err, unknownCommand) // until detectProxy knows better
-		case hasCode(err, "LOADING"), hasCode(err, "BUSY"): // it will say more in a moment
+			l.sharded = kind == refusal.UnknownCommand // until detectProxy knows better
+		case kind == refusal.Busy: // it will say more in a moment
 			refused = cmp.Or(refused, err)
 		case i == infoReply && strings.Contains(text, "_mode:sentinel\r\n"): // redis_mode or server_mode
 			return errSentinel
@@ -72,7 +73,7 @@ func (l *link) handshake(guard bool) error {
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
 		case err == nil && len(text) == hashSize:
 			l.hashes[needed[i].Index] = text
-		case err == nil, hasCode(err, "NOPERM"), hasAnyCode(err, unknownCommand):
+		case err == nil, kind == refusal.Forbidden, kind == refusal.UnknownCommand:
 			// Without SCRIPT LOAD the source itself is sent, always.
 		default:
 			refused = cmp.Or(refused, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
 )
@@ -60,7 +61,7 @@ func (in *login) send(c redis.Conn) error {
 	}
 	in.needsAUser = true
 	_, err := c.Do("AUTH", redis.Args{}.AddFlat(in.args())...)
-	if err == nil || hasAnyCode(err, loggedOut) {
+	if err == nil || refusal.Of(err) == refusal.LoggedOut {
 		return err
 	}
 	return first

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -19,9 +20,6 @@ var (
 	errKeyless      = errors.New("the proxy closes the connection at commands without a key")
 	errSeveralNames = errors.New("a lock on several names cannot work through a proxy that may keep them on different servers")
 )
-
-// unknownCommand has the wordings of Redis and of Envoy.
-var unknownCommand = []string{"ERR unknown", "unsupported command", "ERR unsupported command"}
 
 func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
@@ -96,7 +94,7 @@ func (l *link) detectProxy() error {
 		return nil
 	}
 	_, err := l.do("EVAL", "return redis.call('DBSIZE')", 1, scripts.Reserved+"probe")
-	l.sharded = !l.cluster && (err == nil || hasCode(err, "NOPERM"))
+	l.sharded = !l.cluster && (err == nil || refusal.Of(err) == refusal.Forbidden)
 	if isReply(err) {
 		return nil
 	}

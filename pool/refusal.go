@@ -1,25 +1,10 @@
 package pool
 
 import (
-	"errors"
-	"slices"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
-
-// Refusals that are about the connection or its server, not about the call. A new connection may
-// reach another server, or log in with fresh credentials.
-var (
-	notMaster   = []string{"READONLY", "MASTERDOWN", "MOVED"}
-	unfitServer = []string{"LOADING", "NOREPLICAS", "MISCONF", "OOM", "BUSY", "CLUSTERDOWN"}
-	loggedOut   = []string{"NOAUTH", "WRONGPASS", "ERR WRONGPASS", "ERR NOAUTH"}
-	forbidden   = []string{"NOPERM", "ERR The user executing the script", "The user executing the script", "ERR ACL failure in script"}
-)
-
-func hasAnyCode(err error, codes []string) bool {
-	return slices.ContainsFunc(codes, func(code string) bool { return hasCode(err, code) })
-}
-
-func crossesSlots(err error) bool { return hasCode(err, "CROSSSLOT") || hasCode(err, "ERR CROSSSLOT") }
 
 // cure is how a new connection might end a refusal.
 type cure struct {
@@ -27,37 +12,46 @@ type cure struct {
 	maxBackoff time.Duration // short where a cure is likely, and held locks depend on it
 }
 
-func (p *Pool) cureFor(l *link, c *Call, refusal error) (_ cure, curable bool) {
-	credentialsChange := p.config.Credentials != nil || p.config.Redigo != nil
-	switch {
-	case hasAnyCode(refusal, notMaster), hasAnyCode(refusal, loggedOut):
-		return cure{outdated, maxPause}, true
-	case hasAnyCode(refusal, forbidden) && credentialsChange && c.Script.Effect != 0:
-		return cure{outdated, 2 * maxPause}, true
-	case hasAnyCode(refusal, forbidden) && credentialsChange: // perhaps only the queues are forbidden
-		return cure{aged, probeEvery}, !p.reconnectQuarantines(l)
-	case hasAnyCode(refusal, forbidden), hasAnyCode(refusal, unfitServer):
-		return cure{routine, probeEvery}, !p.reconnectQuarantines(l)
+// cureFor knows the refusals that are about the connection or its server, not about the call. A new
+// connection may reach another server, or log in with fresh credentials.
+func (p *Pool) cureFor(l *link, c *Call, kind refusal.Kind) (_ cure, curable bool) {
+	if p.reroutes(kind) {
+		return cure{}, false
 	}
-	return cure{}, false
+	switch kind {
+	case refusal.ReadOnly, refusal.MasterDown, refusal.Moved, refusal.LoggedOut:
+		return cure{outdated, maxPause}, true
+	case refusal.Busy, refusal.Unwritable, refusal.ClusterDown:
+		return cure{routine, probeEvery}, !p.reconnectQuarantines(l)
+	case refusal.Forbidden:
+		switch credentialsChange := p.config.Credentials != nil || p.config.Redigo != nil; {
+		case !credentialsChange:
+			return cure{routine, probeEvery}, !p.reconnectQuarantines(l)
+		case c.Script.Effect == 0: // perhaps only the queues are forbidden
+			return cure{aged, probeEvery}, !p.reconnectQuarantines(l)
+		}
+		return cure{outdated, 2 * maxPause}, true
+	default:
+		return cure{}, false
+	}
 }
 
 // retryRefusedLocked queues a refused call again if that may help, and reports whether it did. A
 // call is retried once in each way: with its source, with its side keys renamed, without them, and
 // on a new connection.
-func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
+func (p *Pool) retryRefusedLocked(l *link, c Call, kind refusal.Kind) bool {
 	switch {
-	case !c.withSource && hasCode(refusal, "NOSCRIPT"):
+	case !c.withSource && kind == refusal.NoScript:
 		c.withSource = true
 		if p.config.RestartGuard > 0 {
 			l.doubts++
 			p.verifyLocked(l)
 		}
-	case !c.slotted && crossesSlots(refusal):
+	case !c.slotted && kind == refusal.CrossSlot:
 		p.slotted = true
-	case c.Script.Bare != nil && (hasAnyCode(refusal, forbidden) || crossesSlots(refusal)):
+	case c.Script.Bare != nil && (kind == refusal.Forbidden || kind == refusal.CrossSlot):
 		c.Script = c.Script.Bare
-	case p.cureLocked(l, &c, refusal) && !c.reconnected && !c.expired:
+	case p.cureLocked(l, &c, kind) && !c.reconnected && !c.expired:
 		c.reconnected = true
 	default:
 		return false
@@ -68,8 +62,8 @@ func (p *Pool) retryRefusedLocked(l *link, c Call, refusal error) bool {
 
 // cureLocked opens a new connection if that may end a refusal and the backoff allows it. It reports
 // whether calls are waiting for that connection.
-func (p *Pool) cureLocked(l *link, c *Call, refusal error) bool {
-	cure, curable := p.cureFor(l, c, refusal)
+func (p *Pool) cureLocked(l *link, c *Call, kind refusal.Kind) bool {
+	cure, curable := p.cureFor(l, c, kind)
 	if !curable {
 		return false
 	}
@@ -87,12 +81,13 @@ func (p *Pool) cureLocked(l *link, c *Call, refusal error) bool {
 	return l.curing && l.pauses > 0
 }
 
-// transientLocked hides a refusal from [Permanent] if it is likely to pass: the address may have led
-// to a master before and may soon do so again, Sentinels may lag, or the next credentials may be better.
-func (p *Pool) transientLocked(l *link, refusal error) error {
+// transientLocked marks a refusal that is likely to pass: a cluster has another master for the key,
+// the address may have led to a master before and may soon do so again, Sentinels may lag, or the
+// next credentials may be better.
+func (p *Pool) transientLocked(l *link, kind refusal.Kind, err error) error {
 	wasMaster := p.master || p.address.MasterName != "" || p.config.Clock.Elapsed()-l.since >= maxPause
-	if wasMaster && hasCode(refusal, "READONLY") || p.config.Credentials != nil && hasAnyCode(refusal, loggedOut) {
-		return errors.New(refusal.Error())
+	if p.reroutes(kind) || kind == refusal.ReadOnly && wasMaster || kind == refusal.LoggedOut && p.config.Credentials != nil {
+		return refusal.Transient(err)
 	}
-	return refusal
+	return err
 }

@@ -1,14 +1,18 @@
 package redlock_test
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 func TestWaitingAndSeveralNamesOnACluster(t *testing.T) {
@@ -44,4 +48,38 @@ func TestWaitingAndSeveralNamesOnACluster(t *testing.T) {
 	_, err = holder.AcquireAll(t.Context(), []string{"{account}:1", "{account}:2"}, redlock.WithFencing(true))
 	require.NoError(t, err)
 	require.Zero(t, holder.CleanupsPending())
+}
+
+func TestAMovingSlotIsNoOutage(t *testing.T) {
+	nothing := func(context.Context, *redlock.Lock) error { return nil }
+	for name, do := range map[string]func(context.Context, *redlock.Locker) error{
+		"lock":   func(ctx context.Context, l *redlock.Locker) error { return l.Do(ctx, "job", nothing) },
+		"permit": func(ctx context.Context, l *redlock.Locker) error { return semaphore.Do(ctx, l, "job", 1, nothing) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := harness.NewCluster(t, 1)
+			l := harness.NewLocker(t, c, redlock.WithOutageTolerance(time.Second))
+			require.NoError(t, do(t.Context(), l))
+			c.Node(0).SetError("TRYAGAIN Multiple keys request during rehashing of slot", "EVALSHA")
+			done := make(chan error, 1)
+			go func() { done <- do(t.Context(), l) }()
+			time.Sleep(20 * time.Second)
+			require.Empty(t, done, name)
+			c.Node(0).SetError("")
+			require.NoError(t, <-done, name)
+		})
+	}
+}
+
+func TestNamesInDifferentSlotsFailAtOnceInEveryWording(t *testing.T) {
+	for _, reply := range []string{"CROSSSLOT Keys in request", "ERR CROSSSLOT Keys in request"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := harness.NewCluster(t, 1)
+			c.Node(0).SetError(reply, "EVALSHA")
+			began := time.Now()
+			_, err := harness.NewLocker(t, c).AcquireAll(t.Context(), []string{"a", "b"})
+			require.ErrorContains(t, err, "common hash tag")
+			require.Zero(t, time.Since(began), reply)
+		})
+	}
 }

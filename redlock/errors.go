@@ -9,6 +9,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -83,6 +84,7 @@ type QuorumError struct {
 	busy          []string      // names to queue for: each keeps a quorum from being free, unless only all of Held do
 	pauseEnd      time.Duration // on the clock of the Locker
 	fatal         bool          // so many nodes fail for good that trying again is pointless
+	slotMoves     bool          // a quorum could vote if a cluster were not moving the slot
 	foreignHolder bool          // the holder whose TTL that is uses another library, which notifies nobody of a release
 }
 
@@ -183,7 +185,7 @@ func (r *request) failureLocked(outcome error) *QuorumError {
 		Nodes:   r.votesLocked(),
 		Outcome: outcome,
 	}
-	permanent := 0
+	permanent, moving := 0, 0
 	for _, n := range e.Nodes {
 		if n.Vote == VoteFailed || n.Vote == VoteUnknown {
 			e.Failed++
@@ -191,8 +193,12 @@ func (r *request) failureLocked(outcome error) *QuorumError {
 		if pool.Permanent(n.Err) {
 			permanent++
 		}
+		if refusal.Of(n.Err).SlotIsMoving() {
+			moving++
+		}
 	}
 	e.fatal = permanent > t.Nodes-t.Quorum()
+	e.slotMoves = moving > 0 && e.Failed-moving <= t.Nodes-t.Quorum()
 	e.describePause(r.lock.now)
 	e.describeHolders(r.refusals, t.Outstanding())
 	return e

@@ -2,17 +2,15 @@ package redlock
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/gomodule/redigo/redis"
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // spansSlots reports whether a server has refused a script because the names are in different slots.
 func (t *target) spansSlots(err error) bool {
-	var reply redis.Error
-	return len(t.names) > 1 && errors.As(err, &reply) && strings.Contains(string(reply), "CROSSSLOT")
+	return len(t.names) > 1 && refusal.Of(err) == refusal.CrossSlot
 }
 
 // adviseHashTag adds to such a refusal how to write the names instead.

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,9 +34,14 @@ func (t *target) pauseRetry() time.Duration {
 	return min(time.Second, max(t.config.MinHold/2, DefaultMinRetryDelay))
 }
 
-// awaitPause waits until the next attempt is due after one that has met a pause.
+// paused reports whether the nodes are healthy, and only ask the caller to wait: for the failover
+// guard, or until a slot has moved. That is no outage.
+func (e *QuorumError) paused() bool { return e.Pause > 0 || e.slotMoves }
+
+// awaitPause waits until the next attempt is due after one that has met a pause. Nothing tells how
+// long a slot will take to move.
 func (l *Locker) awaitPause(ctx context.Context, t *target, failed *QuorumError) {
-	l.await(ctx, nil, time.After(min(failed.Pause, t.pauseRetry())))
+	l.await(ctx, nil, time.After(min(cmp.Or(failed.Pause, DefaultMinRetryDelay), t.pauseRetry())))
 	l.awaitRetry(ctx)
 }
 

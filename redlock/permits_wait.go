@@ -318,7 +318,7 @@ func (a *applicant) retryInOutage(ctx context.Context) bool {
 		return !a.lacksQuorum()
 	case c.MaxAttempts > 0 && a.rounds >= c.MaxAttempts:
 		return false
-	case a.last.Pause > 0:
+	case a.last.paused():
 		a.outage = 0
 		l.awaitPause(ctx, a.wish, a.last)
 	case left <= 0:

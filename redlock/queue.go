@@ -3,12 +3,12 @@ package redlock
 import (
 	"hash/fnv"
 	"math"
-	"regexp"
 	"sync"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/waiting"
 	"github.com/redquorum/go-redlock/pool"
@@ -56,10 +56,7 @@ func (w *waiter) notify(e waiting.Event) {
 	}
 }
 
-// refusesWrites finds the errors of a node that keeps no queue for anybody.
-var refusesWrites = regexp.MustCompile("OOM command|Out of memory|MISCONF|NOREPLICAS|READONLY")
-
-// fullFor is for how long waiters queue elsewhere after such an error.
+// fullFor is for how long waiters queue elsewhere after a node has refused all writes.
 const fullFor = time.Minute
 
 // newWaiter returns a waiter, which listens until [wakeups.forget] is called with its number.
@@ -106,12 +103,12 @@ func (q *queues) leave(w *waiter) {
 func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 	deliver := func(node int, r pool.Result) {
 		place, err := scripts.ParseJoin(r.Reply) // of no reply it makes an error, too
-		switch {
+		switch kind := refusal.Of(r.Err); {
 		case place.Called:
 			q.scheduleRecheck(key, node, place.Coming)
 		case place.Left > 0:
 			q.cancelRecheck(key)
-		case r.Err != nil && refusesWrites.MatchString(r.Err.Error()):
+		case kind == refusal.Unwritable, kind == refusal.ReadOnly:
 			p := q.locker.nodes[node].Server(key)
 			q.mu.Lock()
 			forgetClosed(q.full)

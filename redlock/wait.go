@@ -64,7 +64,7 @@ func (l *Locker) retry(ctx context.Context, t *target) (*Lock, error) {
 			}
 			c.met = true
 			c.awaitTurn(ctx, c.nameToQueueFor(), refusedEvent(failed, l.now()-k.attempt.began))
-		case failed.Pause > 0:
+		case failed.paused():
 			l.awaitPause(ctx, t, failed)
 		default:
 			c.awaitNodes(ctx)
@@ -241,7 +241,7 @@ func (l *Locker) heldBy(t *target, held []string, left time.Duration) *QuorumErr
 
 // exhausted notes since when there is an outage, and reports whether the attempt that failed was the last.
 func (c *contender) exhausted() bool {
-	now, outage := c.locker.now(), c.last.is(ErrNoQuorum) && c.last.Pause == 0
+	now, outage := c.locker.now(), c.last.is(ErrNoQuorum) && !c.last.paused()
 	switch {
 	case !outage:
 		c.local.outage = 0

@@ -41,7 +41,7 @@ var kinds = [...]string{
 	"denied", "cluster", "wrongtype", "answer", "other",
 }
 
-// codes are the beginnings of answers.
+// codes are the beginnings of answers, which may follow the generic code ERR.
 var codes = []struct {
 	prefix string
 	kind   kind
@@ -49,7 +49,6 @@ var codes = []struct {
 	{"READONLY", kindReadonly},
 	{"OOM", kindOOM},
 	{"Out of memory", kindOOM},
-	{"ERR Out of memory", kindOOM},
 	{"MISCONF", kindMisconf},
 	{"NOREPLICAS", kindNoReplicas},
 	{"LOADING", kindLoading},
@@ -57,20 +56,20 @@ var codes = []struct {
 	{"WRONGTYPE", kindWrongType},
 	{"NOAUTH", kindDenied},
 	{"WRONGPASS", kindDenied},
-	{"ERR WRONGPASS", kindDenied},
-	{"ERR NOAUTH", kindDenied},
 	{"DENIED", kindDenied},
 	{"NOPERM", kindDenied},
-	{"The user executing the script", kindDenied},     // ACL, from within a script, before 7.0
-	{"ERR The user executing the script", kindDenied}, // the same
-	{"ERR ACL failure in script", kindDenied},         // the same, since 7.2
+	{"The user executing the script", kindDenied}, // ACL, from within a script
+	{"ACL failure in script", kindDenied},         // the same, since 7.2
 	{"MOVED", kindCluster},
 	{"ASK ", kindCluster},
 	{"TRYAGAIN", kindCluster},
 	{"the same Redis Cluster", kindCluster},
-	{"ERR CROSSSLOT", kindCluster},
 	{"CROSSSLOT", kindCluster},
 	{"CLUSTERDOWN", kindCluster},
+	{"Script attempted to ", kindCluster},
+	{"Lua script attempted to ", kindCluster},
+	{"Can not execute a write command", kindCluster},
+	{"Can not execute a command", kindCluster},
 }
 
 // disables reports whether a node that replies with this error grants no lock at all. WRONGTYPE is about one
@@ -81,7 +80,7 @@ func disables(err error) bool {
 }
 
 // aboutOneLock matches the refusals of a cluster that grants other locks meanwhile.
-var aboutOneLock = regexp.MustCompile(`\b(ASK|TRYAGAIN|CROSSSLOT) `)
+var aboutOneLock = regexp.MustCompile(`\b(ASK|TRYAGAIN|CROSSSLOT|non local) `)
 
 // kindOf sorts the cause of a vote.
 func kindOf(err error) kind {
@@ -95,8 +94,9 @@ func kindOf(err error) kind {
 	case errors.Is(err, pool.ErrOverloaded):
 		return kindOverloaded
 	}
-	for _, code := range codes { // the pool only quotes a reply that it takes for a failure that passes
-		if strings.Contains(": "+err.Error(), ": "+code.prefix) {
+	text := strings.ReplaceAll(": "+err.Error(), ": ERR ", ": ")
+	for _, code := range codes {
+		if strings.Contains(text, ": "+code.prefix) {
 			return code.kind
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -52,5 +53,31 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 		c, read := newCollector(t)
 		c.Observe(t.Context(), redlock.RenewDone{Names: []string{"a"}, Votes: []redlock.NodeError{{Addr: "n", Vote: redlock.VoteUnknown, Err: example.err}}})
 		assert.InDelta(t, 1, read.value("redlock_node_errors_total{kind="+example.kind+",node=n}"), 0, "%v", example.err)
+	}
+}
+
+// This module has versions of its own, so it cannot use the library's table.
+func TestTheKindsAgreeWithThoseOfTheLibrary(t *testing.T) {
+	labels := map[refusal.Kind][]string{
+		refusal.ReadOnly: {"readonly"}, refusal.Busy: {"loading", "busy"}, refusal.Unwritable: {"oom", "misconf", "noreplicas"},
+		refusal.LoggedOut: {"denied"}, refusal.Forbidden: {"denied"}, refusal.Misconfigured: {"denied", "answer"},
+		refusal.WrongType: {"wrongtype"}, refusal.Moved: {"cluster"}, refusal.Ask: {"cluster"}, refusal.TryAgain: {"cluster"},
+		refusal.Interrupted: {"cluster"}, refusal.ClusterDown: {"cluster"}, refusal.CrossSlot: {"cluster"},
+	}
+	for wording, kind := range refusal.Wordings() {
+		want, known := labels[kind]
+		if !known {
+			want = []string{"answer"}
+		}
+		for _, prelude := range []string{"", "ERR "} {
+			c, read := newCollector(t)
+			vote := redlock.NodeError{Addr: "n", Vote: redlock.VoteFailed, Err: redis.Error(prelude + wording)}
+			c.Observe(t.Context(), redlock.RenewDone{Names: []string{"a"}, Votes: []redlock.NodeError{vote}})
+			counted := 0.0
+			for _, label := range want {
+				counted += read.value("redlock_node_errors_total{kind=" + label + ",node=n}")
+			}
+			assert.InDelta(t, 1, counted, 0, "%v", vote.Err)
+		}
 	}
 }

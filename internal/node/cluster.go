@@ -170,11 +170,11 @@ func (n *cluster) memberLocked(endpoint string) (p *pool.Pool, err error) {
 }
 
 // redirected returns the server that a redirect names. After MOVED it owns the slot.
-func (n *cluster) redirected(slot int, redirect *slots.RetryError) (*pool.Pool, error) {
+func (n *cluster) redirected(slot int, to string, moved bool) (*pool.Pool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p, err := n.memberLocked(redirect.To)
-	if err != nil || redirect.Reason != slots.Moved {
+	p, err := n.memberLocked(to)
+	if err != nil || !moved {
 		return p, err
 	}
 	if n.owners == nil {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -143,36 +144,42 @@ func (c *routed) planRetry(result *pool.Result) bool {
 	n, slot := c.route.node, c.route.slot
 	c.retries++
 	c.ask, c.backoff = nil, min(time.Millisecond<<c.retries, maxRetryPause)
-	var refusal *slots.RetryError
-	if !errors.As(result.Err, &refusal) {
-		if result.Sent == pool.Answered || errors.Is(result.Err, pool.ErrUnwanted) {
+	if result.Sent != pool.Answered {
+		if errors.Is(result.Err, pool.ErrUnwanted) {
 			return false
 		}
 		n.requestRefresh()
 		c.failure, c.backoff = *result, 0
 		return result.Sent == pool.Never && c.retries <= maxRetries && n.owner(slot) != c.server
 	}
-	switch refusal.Reason {
-	case slots.Moved, slots.Ask:
-		to, err := n.redirected(slot, refusal)
+	switch kind := refusal.Of(result.Err); kind {
+	case refusal.Moved, refusal.Ask:
+		endpoint, ok := slots.ParseRedirect(refusal.Text(result.Err), c.server.Host())
+		if !ok { // The owner has no address for now.
+			n.requestRefresh()
+			return false
+		}
+		to, err := n.redirected(slot, endpoint, kind == refusal.Moved)
 		if err != nil {
 			result.Err = err
 			return false
 		}
-		if refusal.Reason == slots.Ask {
+		if kind == refusal.Ask {
 			c.ask = to
 		}
 		if c.ask != nil || c.retries <= 2 { // after that, the servers disagree about the owner
 			c.backoff = 0
 		}
-	case slots.TryAgain:
+	case refusal.TryAgain:
 		// An absent side key causes this until the slot has moved. The retry starts at the owner,
 		// because an ASK is valid only for the keys for which it was given.
 		if bare := c.call.Script.Bare; bare != nil {
 			c.call.Script, c.backoff = bare, 0
 		}
-	case slots.Down:
+	case refusal.ClusterDown:
 		n.requestRefresh()
+	default:
+		return false
 	}
 	c.failure = *result
 	return c.retries <= maxRetries && n.clock.Elapsed()+c.backoff < c.call.Began+n.patience

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -59,10 +60,10 @@ func (s *sentinel) ask(unwanted <-chan struct{}) answer {
 // explained adds advice to a refusal.
 func explained(err error) error {
 	const unknown = "ERR unknown command"
-	switch text := err.Error(); {
-	case strings.HasPrefix(text, "NOAUTH"), strings.HasPrefix(text, "WRONGPASS"):
+	switch kind := refusal.Of(err); {
+	case kind == refusal.LoggedOut:
 		return fmt.Errorf("%w (check sentinel_username and sentinel_password in the URL)", err)
-	case strings.HasPrefix(text, unknown):
+	case kind == refusal.UnknownCommand:
 		// With a command's name in it, secret.Cleaned would reduce the group's error to this reply.
 		return redis.Error(unknown + ": check whether it is a Sentinel")
 	}

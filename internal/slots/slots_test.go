@@ -24,17 +24,19 @@ func TestEverySlotHasATagThatNeverChanges(t *testing.T) {
 
 func TestARedirectNamesAnEndpoint(t *testing.T) {
 	for text, want := range map[string]string{"MOVED 1 Host:7": "host:7", "ASK 1 ::1:7": "[::1]:7", "MOVED 1 :7": "from:7"} {
-		require.Equal(t, want, slots.ParseRetry(text, "from:1").To)
+		to, ok := slots.ParseRedirect(text, "from:1")
+		require.True(t, ok)
+		require.Equal(t, want, to)
 	}
 }
 
-func FuzzParseRetry(f *testing.F) {
+func FuzzParseRedirect(f *testing.F) {
 	for _, text := range []string{"MOVED 1 a:1", "ASK 1 ?:1", "MOVED", "TRYAGAIN x"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if e := slots.ParseRetry(text, "from:1"); e != nil {
-			require.Equal(t, e.Reason == slots.Moved || e.Reason == slots.Ask, e.To != "")
+		if to, ok := slots.ParseRedirect(text, "from:1"); ok {
+			require.Regexp(t, `(?s)^.*:[1-9]\d*$`, to)
 		}
 	})
 }

@@ -7,8 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -154,9 +153,7 @@ func (n *server) refusesGuard() bool {
 	if n.locker.Node.FailoverGuard == 0 || err == nil || !pool.Permanent(err) {
 		return false
 	}
-	var reply redis.Error
-	return n.failed["info"] != nil || n.info["cluster_enabled"] == "1" ||
-		errors.As(err, &reply) && strings.HasPrefix(strings.TrimPrefix(string(reply), "ERR "), "NOGUARD")
+	return n.failed["info"] != nil || n.info["cluster_enabled"] == "1" || refusal.Of(err) == refusal.NoGuard
 }
 
 func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.refusesGuard() }
@@ -190,14 +187,14 @@ func offer(works bool, advice string) string {
 
 // fixFor returns the advice for a refusal whose cause is known, or else the fallback.
 func fixFor(err error, fallback string) string {
-	switch text := err.Error(); {
+	switch kind := refusal.Of(err); {
 	case errors.Is(err, slots.ErrSameCluster):
 		return "list each cluster once"
-	case errors.As(err, new(*slots.RetryError)):
+	case kind.Reroutes() && !pool.Permanent(err):
 		return "wait until the cluster has finished its failover or moved its slots; see CLUSTER INFO"
-	case strings.Contains(text, "CROSSSLOT"):
+	case kind == refusal.CrossSlot:
 		return "put a hash tag into the key prefix of every client, such as {lock}:"
-	case strings.Contains(text, "NOPERM"), strings.Contains(text, "ACL"), strings.Contains(text, "The user executing"):
+	case kind == refusal.Forbidden:
 		return allow
 	}
 	return fallback

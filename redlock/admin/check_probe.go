@@ -15,6 +15,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/pool"
@@ -91,7 +92,7 @@ func (n *server) examine(ctx context.Context, channel string) {
 	// Old servers take one setting at a time, and a pattern could return passwords.
 	replies, err := n.pool.Ask(ctx, "TIME", "INFO", "CONFIG GET appendfsync", "CONFIG GET no-appendfsync-on-rewrite",
 		"PUBLISH "+channel+" check", "PUBSUB NUMSUB "+channel, "SUBSCRIBE "+channel)
-	if err == nil && replies[0].Err != nil && strings.HasPrefix(replies[0].Err.Error(), "NOAUTH") {
+	if err == nil && refusal.Of(replies[0].Err) == refusal.LoggedOut {
 		err = replies[0].Err
 	}
 	if errors.Is(err, io.EOF) { // Some proxies hang up at a command that they do not know.

@@ -1,0 +1,186 @@
+// Package refusal says what a server's error reply means. Its table is the only place in the
+// library that knows how servers word their errors.
+package refusal
+
+import (
+	"errors"
+	"maps"
+	"regexp"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+// Kind is the meaning of an error reply.
+type Kind uint8
+
+// The kinds.
+const (
+	None  Kind = iota // the error is no reply
+	Other             // the reply is not in the table
+
+	ReadOnly   // the server is a replica
+	MasterDown // it is a replica that has lost its master
+	Busy       // it is loading its data, or running a long script
+	Unwritable // it lacks the memory, the disk or the replicas for a write
+
+	LoggedOut      // the connection has no valid login
+	Forbidden      // an ACL denies the command, a key or a channel
+	Misconfigured  // the client's settings do not fit the server's
+	UnknownCommand // the server or proxy lacks the command
+	NoScript       // it does not know the hash of a script
+	WrongType      // the key holds other data
+
+	Moved       // another member of the cluster owns the slot
+	Ask         // the slot is moving, and the keys are on its next owner or nowhere
+	TryAgain    // the slot is moving, and not all keys are on one member
+	Interrupted // the slot is moving, which a script has found out after it began
+	ClusterDown // the slot has no master for now
+	CrossSlot   // the keys are in different slots
+
+	NoGuard // the failover guard cannot work on the server
+	Paused  // the failover guard grants no locks for now
+)
+
+// kinds has the beginnings of the replies of Redis 6 to 8, Valkey and compatible servers, without
+// what [prelude] matches. No entry is the beginning of another.
+var kinds = map[string]Kind{
+	"READONLY":   ReadOnly,
+	"MASTERDOWN": MasterDown,
+	"Can not execute the command on a stale replica": MasterDown,
+
+	"LOADING": Busy,
+	"BUSY":    Busy,
+
+	"OOM":           Unwritable,
+	"Out of memory": Unwritable, // Dragonfly
+	"MISCONF":       Unwritable,
+	"NOREPLICAS":    Unwritable,
+
+	"NOAUTH":    LoggedOut,
+	"WRONGPASS": LoggedOut,
+
+	"NOPERM":                        Forbidden,
+	"The user executing the script": Forbidden,
+	"ACL failure in script":         Forbidden, // since Redis 7.2
+
+	"DENIED":           Misconfigured, // protected mode
+	"invalid password": Misconfigured, // before Redis 6, which has no logins that expire
+	"Client sent AUTH, but no password is set":         Misconfigured,
+	"AUTH <password> called without any password":      Misconfigured,
+	"wrong number of arguments":                        Misconfigured, // a user, in Kvrocks
+	"DB index is out of range":                         Misconfigured,
+	"invalid DB index":                                 Misconfigured,
+	"SELECT is not allowed in cluster mode":            Misconfigured,
+	"This instance has cluster support enabled":        Misconfigured,
+	"This instance has Lua scripting support disabled": Misconfigured, // Garnet
+	"Could not find scripting engine":                  Misconfigured, // Valkey without Lua
+	"No such master":                                   Misconfigured, // a Sentinel
+
+	"unknown":             UnknownCommand,
+	"Unknown subcommand":  UnknownCommand, // Redis 6
+	"unsupported command": UnknownCommand, // Envoy
+
+	"NOSCRIPT":  NoScript,
+	"WRONGTYPE": WrongType,
+
+	"MOVED":     Moved,
+	"ASK ":      Ask,
+	"TRYAGAIN":  TryAgain,
+	"CROSSSLOT": CrossSlot,
+
+	"Script attempted to access a non local key":     Interrupted,
+	"Lua script attempted to access a non local key": Interrupted, // Redis 6
+
+	// With cluster-allow-reads-when-down, a script is admitted and fails at its first write.
+	"CLUSTERDOWN": ClusterDown,
+	"Script attempted to execute a write command while the":     ClusterDown,
+	"Script attempted to execute a command while the":           ClusterDown,
+	"Script attempted to access a slot not served":              ClusterDown,
+	"Lua script attempted to execute a write command while the": ClusterDown, // Redis 6
+	"Lua script attempted to execute a command while the":       ClusterDown,
+	"Can not execute a write command":                           ClusterDown, // Valkey 9
+	"Can not execute a command":                                 ClusterDown,
+
+	"NOGUARD": NoGuard,
+	"PAUSED ": Paused,
+}
+
+// Wordings returns a copy of the table, for the test of a module that must keep one of its own.
+func Wordings() map[string]Kind { return maps.Clone(kinds) }
+
+// scriptPrelude is what Redis 6 puts before the error of a command that a script has called:
+// "ERR Error running script (call to f_…): @user_script:12: @user_script: 12: -READONLY …". An
+// error that the script has caught and returned has only the line.
+const scriptPrelude = `(ERR )?(Error running script \(call to \w+\): )?(@user_script: ?\d+: )+-?`
+
+var (
+	fromScript = regexp.MustCompile(`^` + scriptPrelude)
+	// prelude also matches the generic code, which some servers put before a specific one.
+	prelude = regexp.MustCompile(`^(` + scriptPrelude + `)?(ERR )?`)
+)
+
+// WithoutScript returns a reply as if no script had called the command, and any other error as it is.
+func WithoutScript(err error) error {
+	if reply, ok := err.(redis.Error); ok { //nolint:errorlint // a wrapper would be lost
+		return redis.Error(fromScript.ReplaceAllString(string(reply), ""))
+	}
+	return err
+}
+
+// Text returns the reply that has caused err, without a generic beginning. It is empty if there is none.
+func Text(err error) string {
+	text, _ := replyOf(err)
+	return text
+}
+
+func replyOf(err error) (text string, ok bool) {
+	if err == nil {
+		return "", false // This is the usual case, and errors.As would allocate.
+	}
+	var reply redis.Error
+	ok = errors.As(err, &reply)
+	return string(reply[len(prelude.FindString(string(reply))):]), ok
+}
+
+// Of returns the meaning of the reply that has caused err.
+func Of(err error) Kind {
+	text, ok := replyOf(err)
+	if !ok {
+		return None
+	}
+	for beginning, kind := range kinds {
+		if strings.HasPrefix(text, beginning) {
+			return kind
+		}
+	}
+	return Other
+}
+
+// Permanent reports whether such a refusal lasts until somebody changes a configuration. Whoever
+// knows better, such as a client that follows redirects, marks the error with [Transient].
+func (k Kind) Permanent() bool {
+	switch k {
+	case ReadOnly, LoggedOut, Forbidden, Misconfigured, UnknownCommand, WrongType, Moved, ClusterDown, CrossSlot, NoGuard:
+		return true
+	default:
+		return false
+	}
+}
+
+// Reroutes reports whether a cluster has refused a command that it may accept elsewhere or later.
+// The command has changed nothing.
+func (k Kind) Reroutes() bool { return k == Moved || k == Ask || k == TryAgain || k == ClusterDown }
+
+// SlotIsMoving reports whether a healthy cluster has refused a command because it is moving the slot.
+func (k Kind) SlotIsMoving() bool { return k == Ask || k == TryAgain || k == Interrupted }
+
+// Transient marks err as likely to pass, whatever has caused it. Its text and its kind stay the same.
+func Transient(err error) error { return transientError{err} }
+
+// IsTransient reports whether err has the mark of [Transient].
+func IsTransient(err error) bool { return err != nil && errors.As(err, new(transientError)) }
+
+type transientError struct{ error }
+
+func (e transientError) Unwrap() error { return e.error }
