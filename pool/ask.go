@@ -74,6 +74,7 @@ func (p *Pool) Connect(ctx context.Context) (redis.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.wire.admitSlotMaps(p.member)
 	p.wg.Go(func() {
 		select {
 		case <-ctx.Done():

@@ -3,10 +3,11 @@ package pool
 import (
 	"context"
 	"fmt"
-	"net"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // This file has what one server of a Redis Cluster needs. Package node routes among them.
@@ -35,34 +36,32 @@ func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
 	}
 	a.Network, c.Monitor, c.Moved = "tcp", monitor, nil // the cluster itself says where its slots are
 	a.spares = ""
-	seed, _, _ := net.SplitHostPort(p.address.Endpoint)
-	host, _, _ := net.SplitHostPort(a.Endpoint)
-	// A service that announces IP addresses has a certificate for the name that its users are given.
-	if c.TLS != nil && c.TLS.ServerName == "" && net.ParseIP(host) != nil && net.ParseIP(seed) == nil {
-		c.TLS = c.TLS.Clone()
-		c.TLS.ServerName = seed
-	}
-	m := &Pool{config: c, address: a, name: a.String(), window: window{size: firstWindow}}
+	m := &Pool{config: c, address: a, name: a.String(), member: true, window: window{size: firstWindow}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m, nil
 }
 
-// greetCluster reads the slot map on a new link, if its server may belong to a cluster.
-func (p *Pool) greetCluster(l *link) error {
+// greetCluster reads the slot map on a new link, if its server may belong to a cluster, and then
+// has the server judged.
+func (p *Pool) greetCluster(ctx context.Context, l *link) (err error) {
 	before, _ := p.Cluster()
-	var now membership
-	if l.cluster || before != nil || refusal.Of(l.identity.Err) == refusal.Forbidden || p.address.clusterOnly {
+	var s topology.Server
+	if l.cluster || before != nil || p.member || refusal.Of(l.identity.Err) == refusal.Forbidden || p.address.clusterOnly {
 		l.wire.admitSlotMaps(true)
-		reply, err := l.do("CLUSTER", "SLOTS")
-		if err != nil && !isReply(err) {
+		if s, err = guide.AskCluster(l.do, p.address.Endpoint); err != nil {
 			return err
 		}
-		if m, err := slots.ParseMap(reply, p.address.Endpoint); err == nil || l.cluster {
-			now.slots, l.cluster = &m, true
-		}
 	}
+	l.cluster = l.cluster || s.Clustered
+	s.Clustered = l.cluster
 	l.wire.admitSlotMaps(l.cluster)
-	if p.address.clusterOnly && !l.cluster {
+	if err := l.admit(ctx, s); err != nil {
+		return err
+	}
+	var now membership
+	if l.cluster {
+		now.slots = &s.Map
+	} else if p.address.clusterOnly {
 		return errNoCluster // independent servers that stood in for each other would each grant the lock
 	}
 	p.membership.Store(&now)
@@ -87,14 +86,15 @@ func (p *Pool) skipAskingLocked(l *link) bool {
 	return l.asked
 }
 
-// Abandon ends a connection that has late replies, because its server has been replaced. It is for
-// package redlock.
+// Abandon ends the connection, because its server has been replaced. It is for package redlock.
 func (p *Pool) Abandon() {
 	p.mu.Lock()
-	l := p.link
-	late := l != nil && l.late > 0
+	l, cause := p.link, errReplaced
+	if l != nil && l.late > 0 {
+		cause = ErrTimeout // Its calls fail, instead of waiting for a new connection.
+	}
 	p.mu.Unlock()
-	if late {
-		p.broken(l, ErrTimeout)
+	if l != nil {
+		p.broken(l, cause)
 	}
 }

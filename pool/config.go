@@ -81,4 +81,6 @@ type Config struct {
 	// Monitor is called with each change of the node's health, in order, one after another. It
 	// must return at once, and must neither panic nor close the pool.
 	Monitor func(Change)
+
+	guided
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 )
@@ -34,7 +35,7 @@ func (p *Pool) open() (*link, error) {
 	stop := context.AfterFunc(ctx, l.cut)
 	l.verifiedAt = began
 	if err = l.detectProxy(); err == nil {
-		err = p.greetCluster(l)
+		err = p.greetCluster(ctx, l)
 	}
 	if err == nil && p.config.FailoverGuard > 0 {
 		err = p.greetGuard(l)
@@ -52,22 +53,18 @@ func (p *Pool) open() (*link, error) {
 	return l, nil
 }
 
-func (p *Pool) dialLink(ctx context.Context) (*link, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
-	defer cancel()
+func (p *Pool) dialAt(ctx context.Context, at arrival) (*link, error) {
 	l := new(link)
-	if err := p.dialConn(ctx, l); err != nil {
-		if l.wire != nil {
-			l.wire.abort()
-			_ = l.wire.Close() // abort ends only what is below TLS
-		}
-		return nil, p.dialError(ctx, secret.Cleaned(err))
+	err := p.dialConn(ctx, l, at)
+	if err != nil && l.wire != nil {
+		l.wire.abort()
+		_ = l.wire.Close() // abort ends only what is below TLS
 	}
-	return l, nil
+	return l, err
 }
 
 // dialConn calls functions of the user's. It recovers from their panics, since the goroutine is ours.
-func (p *Pool) dialConn(ctx context.Context, l *link) (err error) {
+func (p *Pool) dialConn(ctx context.Context, l *link, at arrival) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("dialling panicked: %v", r)
@@ -75,7 +72,7 @@ func (p *Pool) dialConn(ctx context.Context, l *link) (err error) {
 	}()
 	switch {
 	case p.config.Redigo == nil:
-		l.conn.Conn, err = p.dialRedis(ctx, l)
+		l.conn.Conn, err = p.dialRedis(ctx, l, at)
 	case p.config.Redigo.DialContext != nil:
 		l.conn.Conn, err = p.config.Redigo.DialContext(ctx)
 	case p.config.Redigo.Dial != nil:
@@ -109,17 +106,18 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 }
 
 // dialRedis connects and logs in, as the address and the options say.
-func (p *Pool) dialRedis(ctx context.Context, l *link) (redis.Conn, error) {
-	raw, err := p.dialNet(ctx) // first: a node that is down needs no credentials
+func (p *Pool) dialRedis(ctx context.Context, l *link, at arrival) (redis.Conn, error) {
+	access := p.accessTo(at.endpoint)
+	raw, err := p.dialNet(ctx, access.Dial, at) // first: a node that is down needs no credentials
 	if err != nil {
 		return nil, err
 	}
 	l.wire = &wire{Conn: raw}
-	user, password, err := p.credentials(ctx)
+	user, password, err := credentials(ctx, access)
 	if err != nil {
 		return nil, err
 	}
-	l.login = login{user: user, password: secret.New(password)}
+	l.login = login{source: access, user: user, password: secret.New(password)}
 	c := redis.NewConn(l.wire, 0, 0)
 	stop := context.AfterFunc(ctx, l.wire.abort)
 	if err = l.login.send(c); err == nil && p.address.Database != 0 {
@@ -131,8 +129,8 @@ func (p *Pool) dialRedis(ctx context.Context, l *link) (redis.Conn, error) {
 	return c, err
 }
 
-func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
-	conn, err := p.config.Dial(ctx, p.address.Network, p.address.Endpoint)
+func (p *Pool) dialNet(ctx context.Context, dial DialFunc, at arrival) (net.Conn, error) {
+	conn, err := dial(ctx, p.address.Network, at.endpoint)
 	if err == nil && conn == nil {
 		err = errNoConnection
 	}
@@ -145,7 +143,7 @@ func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
 	}
 	p.tlsHandshakes.Add(1)
 	defer p.tlsHandshakes.Add(-1)
-	encrypted := tls.Client(conn, p.tlsConfig(conn))
+	encrypted := tls.Client(conn, p.tlsConfig(conn, at))
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -157,14 +155,13 @@ func (p *Pool) dialNet(ctx context.Context) (net.Conn, error) {
 }
 
 // tlsConfig returns the configuration for conn, with the name that its certificate must have.
-func (p *Pool) tlsConfig(conn net.Conn) *tls.Config {
-	config, server := p.config.TLS.Clone(), p.address.Endpoint
-	if p.address.MasterName != "" {
+func (p *Pool) tlsConfig(conn net.Conn, at arrival) *tls.Config {
+	config, server := p.config.TLS.Clone(), at.endpoint
+	if p.address.MasterName != "" && guide.Of(&p.config).Locate == nil { // Dial has found the master.
 		server = conn.RemoteAddr().String()
 	}
-	if config.ServerName == "" {
-		config.ServerName, _, _ = net.SplitHostPort(server)
-	}
+	host, _, _ := net.SplitHostPort(server)
+	config.ServerName = cmp.Or(config.ServerName, at.name, host)
 	if verify := config.VerifyConnection; verify != nil {
 		config.VerifyConnection = func(s tls.ConnectionState) error {
 			s.ServerName = cmp.Or(s.ServerName, config.ServerName) // Package tls leaves out an IP address.

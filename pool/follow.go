@@ -95,11 +95,7 @@ func (p *Pool) probe(l *link, why reason) {
 func (p *Pool) askWhetherMoved(l *link) {
 	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
-	var remote net.Addr
-	if l.wire != nil {
-		remote = l.wire.RemoteAddr()
-	}
-	moved := p.config.Moved(ctx, l.identity, remote)
+	moved := p.config.Moved(ctx, l.identity, l.remoteAddr())
 
 	p.mu.Lock()
 	now := p.config.Clock.Elapsed()

@@ -56,7 +56,7 @@ func (l *link) handshake(guard bool) error {
 	for i := range infoReply + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
 		if i == infoReply && refusal.Of(err) == refusal.Forbidden {
-			reply, err = l.do("INFO", "server") // an ACL may allow this section alone
+			reply, err = l.infoBySection()
 		}
 		if err != nil && !isReply(err) {
 			return cmp.Or(refused, err) // an error that the server sent before is the reason
@@ -71,6 +71,7 @@ func (l *link) handshake(guard bool) error {
 			return errSentinel
 		case i == infoReply:
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
+			l.replica.Store(strings.Contains(text, "role:slave"))
 		case err == nil && len(text) == hashSize:
 			l.hashes[needed[i].Index] = text
 		case err == nil, kind == refusal.Forbidden, kind == refusal.UnknownCommand:
@@ -80,6 +81,19 @@ func (l *link) handshake(guard bool) error {
 		}
 	}
 	return refused
+}
+
+// infoBySection asks for the sections of INFO that matter, which an ACL may allow one by one.
+func (l *link) infoBySection() (any, error) {
+	server, err := redis.String(l.do("INFO", "server"))
+	if err != nil {
+		return nil, err
+	}
+	replication, err := redis.String(l.do("INFO", "replication"))
+	if isReply(err) {
+		err = nil
+	}
+	return server + replication, err
 }
 
 func parseIdentity(text string, err error) Identity {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
@@ -19,6 +20,7 @@ const credentialsEvery = 4 * time.Minute
 
 // login is how a connection has logged in.
 type login struct {
+	source     guide.Access
 	user       string
 	password   secret.Text
 	needsAUser bool // the server has refused the password alone
@@ -36,11 +38,11 @@ func (in login) args() []string {
 }
 
 // credentials returns the user and the password that are valid now.
-func (p *Pool) credentials(ctx context.Context) (user, password string, err error) {
-	if p.config.Credentials == nil {
-		return p.address.User, p.address.Password(), nil
+func credentials(ctx context.Context, source guide.Access) (user, password string, err error) {
+	if source.Credentials == nil {
+		return source.User, source.Password.Reveal(), nil
 	}
-	if user, password, err = p.config.Credentials(ctx); err == nil {
+	if user, password, err = source.Credentials(ctx); err == nil {
 		return user, password, nil
 	}
 	if errors.Is(err, context.Canceled) || normalise(err) == ErrTimeout { //nolint:errorlint // it is ours
@@ -70,7 +72,7 @@ func (in *login) send(c redis.Conn) error {
 // stayLoggedIn sends renewed credentials on the open connection until stop is called. Services close
 // a connection whose token has expired, and then do so on all nodes at once.
 func (p *Pool) stayLoggedIn(in login) (stop func()) {
-	if p.config.Credentials == nil || p.config.Redigo != nil {
+	if in.source.Credentials == nil {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
@@ -81,7 +83,7 @@ func (p *Pool) stayLoggedIn(in login) (stop func()) {
 				pause = maxPause
 				continue
 			}
-			next, done := login{user, secret.New(password), in.needsAUser}, make(chan error, 1)
+			next, done := login{in.source, user, secret.New(password), in.needsAUser}, make(chan error, 1)
 			p.Start(Call{
 				Script: scripts.Command("AUTH", next.args()...), Began: p.config.Clock.Elapsed(), Once: true,
 				To: ReceiverFunc(func(_ int, r Result) { done <- r.Err }),
@@ -100,13 +102,13 @@ func (p *Pool) stayLoggedIn(in login) (stop func()) {
 // none if the user's function fails or panics; the next connection reports that.
 func (p *Pool) nextCredentials(ctx context.Context, in login) (user, password string) {
 	defer func() { _ = recover() }()
-	if p.config.NextCredentials != nil {
-		return p.config.NextCredentials(ctx, in.user, in.password.Reveal())
+	if in.source.NextCredentials != nil {
+		return in.source.NextCredentials(ctx, in.user, in.password.Reveal())
 	}
 	if sleep(ctx, jittered(credentialsEvery)) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 		defer cancel()
-		user, password, _ = p.credentials(ctx)
+		user, password, _ = credentials(ctx, in.source)
 	}
 	return user, password
 }

@@ -3,11 +3,8 @@ package pool
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/gomodule/redigo/redis"
 )
 
 // reason is why a new connection is opened beside one that is still open.
@@ -47,7 +44,7 @@ func (p *Pool) replace(l *link, why reason) finding {
 	case next.sameServer(l):
 		p.vouch(l, next, doubts)
 		found, wanted = sameServer, why != routine
-	case p.isReplica(next):
+	case next.replica.Load():
 		wanted = false
 	case next.identity.Server != l.identity.Server:
 		found = otherMaster
@@ -56,19 +53,6 @@ func (p *Pool) replace(l *link, why reason) finding {
 		next.cut()
 	}
 	return found
-}
-
-// isReplica reports whether a link that is not in use yet leads to a replica. A link that does not
-// reply counts as one, since it is of no use either.
-func (p *Pool) isReplica(l *link) bool {
-	if l.identity.Err != nil {
-		return false // INFO is not available
-	}
-	ctx, cancel := context.WithTimeout(p.ctx, p.config.Timeout)
-	defer cancel()
-	stop := context.AfterFunc(ctx, l.cut)
-	info, err := redis.String(l.do("INFO", "replication"))
-	return !stop() || err != nil && !isReply(err) || strings.Contains(info, "role:slave")
 }
 
 // handOver makes next the successor of l, and reports whether it did. It first waits for the replies

@@ -56,6 +56,7 @@ func (p *Pool) vouch(l, next *link, doubts int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l.verifiedAt, l.cleared = max(l.verifiedAt, next.verifiedAt), max(l.cleared, doubts)
+	l.replica.Store(next.replica.Load())
 	p.startWriterLocked()
 }
 

@@ -54,10 +54,17 @@ func (p *Pool) roomLocked(l *link) bool {
 
 // hash returns the hash by which the node knows the script of a call, or nil if the source must be sent.
 func (l *link) hash(c *Call) any {
-	if c.withSource {
+	if c.withSource || l.doubtsRole(c) {
 		return nil
 	}
 	return l.hashes[c.Script.Script.Index]
+}
+
+// doubtsRole reports whether the server must check that it is a master before it executes c. A
+// replica with replica-read-only no would grant locks that its master never sees. The server checks
+// rather than we, so that its promotion takes effect at once. A cluster's replicas redirect instead.
+func (l *link) doubtsRole(c *Call) bool {
+	return c.Script.Effect != 0 && !l.cluster && l.replica.Load()
 }
 
 // write sends the calls that wait, until there are none or the window is full.
@@ -163,6 +170,9 @@ func (l *link) encode(c *Call) (command string, args []any) {
 	command, script := "EVALSHA", l.hash(c)
 	if script == nil {
 		command, script = "EVAL", c.Script.Script.Source
+		if l.doubtsRole(c) {
+			script = scripts.OnMasterOnly + c.Script.Script.Source
+		}
 	}
 	l.args = c.Script.AppendArgs(append(l.args[:0], script), c.slotted)
 	return command, l.args

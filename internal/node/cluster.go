@@ -1,8 +1,8 @@
 package node
 
 import (
+	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,7 +10,10 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/gate"
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -19,37 +22,52 @@ const maxMembers = 1000
 
 // cluster is the node of an address that may belong to a Redis Cluster. Only a connection can tell,
 // so every plain address begins as one. Until its server shows a cluster, all keys stay with the seed.
+//
+// A [topology.Cluster] decides whom to believe. This type has a pool for each server in use.
 type cluster struct {
-	seed     *pool.Pool // of the address that was given
-	spares   []string   // further endpoints that were given
+	seed     *member // of the first address that was given
 	clock    clock.Clock
 	patience time.Duration // the node timeout
 	claims   *Claims
 	health   health
-	work     *gate.Gate // refreshes and retries; Close ends them
+	work     *gate.Gate    // refreshes, censuses and retries; Close ends them
+	counting chan struct{} // has a value during a census
 
 	active atomic.Bool // the address is known to belong to a cluster
 
-	mu      sync.Mutex            // guards what follows; taken with that of a route held
-	members map[string]*pool.Pool // by endpoint; nil after Close
-	owners  []*pool.Pool          // by slot; an unknown owner is nil
-	masters []*pool.Pool          // the owners in the latest map, each once
-	known   []string              // the endpoints of all servers in the latest map
-	sole    string                // the only master that was ever seen, for which the seed stands in
-	mapped  bool                  // a map or a redirect has been seen
-	twin    error                 // set if another node is the same cluster
-	refresh refresh
+	mu         sync.Mutex // guards what follows, and the members; taken with that of a route held
+	view       *topology.Cluster
+	generation int                // of the view, when the slots were last assigned
+	members    map[string]*member // by endpoint; nil after Close
+	owners     []*member          // by slot; an unknown owner is nil
+	masters    []*member          // the owners in the latest map, each once
+	twin       error              // set if another node is the same cluster
+	refresh    refresh
+}
+
+// member is a server of a cluster.
+type member struct {
+	*pool.Pool
+	shownAt  time.Duration // when it was last asked to show that it belongs to the cluster
+	doubtful bool          // its latest reply suggests that it has lost touch with the cluster
+}
+
+func (m *member) usable() bool {
+	state := m.Stat().State
+	return state != pool.Suspect && state != pool.Closed
 }
 
 func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
-	n := &cluster{spares: spares, clock: c.Clock, patience: c.Timeout, claims: claims, work: gate.New()}
+	n := &cluster{seed: new(member), clock: c.Clock, patience: c.Timeout, claims: claims, work: gate.New(), counting: make(chan struct{}, 1)}
 	n.health.report = c.Monitor
-	c.Monitor = func(change pool.Change) { n.changed(n.seed, change) }
+	c.Monitor = func(change pool.Change) { n.changed(n.seed.Pool, change) }
+	guide.Of(&c).Locate = n.locate
 	var err error
-	if n.seed, err = pool.New(c); err != nil {
+	if n.seed.Pool, err = pool.New(c); err != nil {
 		return nil, err
 	}
-	n.members = map[string]*pool.Pool{n.seed.Host(): n.seed}
+	n.view = topology.NewCluster(append([]string{n.seed.Host()}, spares...))
+	n.members = map[string]*member{n.seed.Host(): n.seed}
 	n.active.Store(len(spares) > 0)
 	return n, nil
 }
@@ -57,46 +75,39 @@ func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
 func (n *cluster) Name() string     { return n.seed.Name() }
 func (n *cluster) Endpoint() string { return n.seed.Endpoint() }
 
-// isActive reports whether the node is known to be a cluster, and takes the seed's map if that is news.
-func (n *cluster) isActive() bool {
-	if n.active.Load() {
-		return true
-	}
-	return n.learnFrom(n.seed)
-}
-
-// learnFrom takes the map that p got when it connected, unless there is one already. It reports
-// whether p belongs to a cluster.
-func (n *cluster) learnFrom(p *pool.Pool) bool {
-	m, _ := p.Cluster()
-	if m == nil {
-		return false
-	}
+func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.masters == nil {
-		n.applyLocked(*m)
-	}
-	n.active.Store(true)
-	return true
+	admit := func(ctx context.Context, s topology.Server) error { return n.admit(ctx, endpoint, s) }
+	return guide.Destination{Ways: n.view.Ways(endpoint), Admit: admit}, nil
+}
+
+// isActive reports whether the node is known to be a cluster.
+func (n *cluster) isActive() bool { return n.active.Load() }
+
+// isPlain reports whether the node is known to be no cluster. A server whose INFO does not tell
+// shows its cluster by a redirect.
+func (n *cluster) isPlain() bool {
+	m, known := n.seed.Cluster()
+	return known && m == nil && !n.isActive()
 }
 
 func (n *cluster) Route(key string) Route {
-	if _, known := n.seed.Cluster(); known && !n.isActive() {
-		return n.seed
+	if n.isPlain() {
+		return n.seed.Pool
 	}
 	return &route{node: n, slot: slots.Of(key)}
 }
 
 func (n *cluster) Server(key string) *pool.Pool {
 	if !n.isActive() {
-		return n.seed
+		return n.seed.Pool
 	}
-	return n.owner(slots.Of(key))
+	return n.owner(slots.Of(key)).Pool
 }
 
 // owner returns the master of a slot, or else a server that will redirect to it.
-func (n *cluster) owner(slot int) *pool.Pool {
+func (n *cluster) owner(slot int) *member {
 	if !n.isActive() {
 		return n.seed
 	}
@@ -105,37 +116,29 @@ func (n *cluster) owner(slot int) *pool.Pool {
 	if n.owners != nil && n.owners[slot] != nil {
 		return n.owners[slot]
 	}
-	return n.contactLocked()
+	return n.memberOrSeedLocked(n.view.Contact(n.troubledLocked))
 }
 
-// contactLocked returns a server that is not known to fail, if there is one.
-func (n *cluster) contactLocked() *pool.Pool {
-	if usable(n.seed) {
-		return n.seed
-	}
-	for _, endpoint := range slices.Concat(slices.Sorted(maps.Keys(n.members)), n.known, n.spares) {
-		if p, err := n.memberLocked(endpoint); err == nil && usable(p) {
-			return p
-		}
-	}
-	return n.seed
-}
-
-func usable(p *pool.Pool) bool {
-	state := p.Stat().State
-	return state != pool.Suspect && state != pool.Closed
+// troubledLocked is a [topology.Troubled].
+func (n *cluster) troubledLocked(endpoint string) bool {
+	m := n.members[endpoint]
+	return m != nil && (m.doubtful || !m.usable())
 }
 
 func (n *cluster) Servers() []*pool.Pool {
 	if !n.isActive() {
-		return []*pool.Pool{n.seed}
+		return []*pool.Pool{n.seed.Pool}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.masters == nil {
-		return []*pool.Pool{n.contactLocked()}
+		return []*pool.Pool{n.memberOrSeedLocked(n.view.Contact(n.troubledLocked)).Pool}
 	}
-	return slices.Clone(n.masters)
+	servers := make([]*pool.Pool, len(n.masters))
+	for i, m := range n.masters {
+		servers[i] = m.Pool
+	}
+	return servers
 }
 
 // Stat adds up the calls and connections of the masters. The rest is that of a master that fails,
@@ -153,8 +156,8 @@ func (n *cluster) Stat() pool.Stat {
 	return all
 }
 
-// memberLocked returns the pool of an endpoint. A new one does not connect before its first call.
-func (n *cluster) memberLocked(endpoint string) (p *pool.Pool, err error) {
+// memberLocked returns the member at an endpoint. A new one does not connect before its first call.
+func (n *cluster) memberLocked(endpoint string) (_ *member, err error) {
 	switch {
 	case n.members == nil:
 		return nil, pool.ErrClosed
@@ -163,38 +166,105 @@ func (n *cluster) memberLocked(endpoint string) (p *pool.Pool, err error) {
 	case len(n.members) >= maxMembers:
 		return nil, fmt.Errorf("the cluster has more than %d servers", maxMembers)
 	}
-	if p, err = n.seed.Member(endpoint, func(change pool.Change) { n.changed(p, change) }); err == nil {
-		n.members[endpoint] = p
+	m := new(member)
+	if m.Pool, err = n.seed.Member(endpoint, func(change pool.Change) { n.changed(m.Pool, change) }); err != nil {
+		return nil, err
 	}
-	return p, err
+	n.members[endpoint] = m
+	return m, nil
 }
 
-// redirected returns the server that a redirect names. After MOVED it owns the slot.
-func (n *cluster) redirected(slot int, to string, moved bool) (*pool.Pool, error) {
+func (n *cluster) memberOrSeedLocked(endpoint string) *member {
+	if m, err := n.memberLocked(endpoint); err == nil {
+		return m
+	}
+	return n.seed
+}
+
+// redirected returns the server that a redirect names. If the slot has moved, that server owns it.
+func (n *cluster) redirected(slot int, to string, moved bool) (*member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p, err := n.memberLocked(to)
+	n.active.Store(true)
+	m, err := n.memberLocked(to)
 	if err != nil || !moved {
-		return p, err
+		return m, err
 	}
 	if n.owners == nil {
-		n.owners = make([]*pool.Pool, slots.Count)
+		n.owners = make([]*member, slots.Count)
 	}
-	if n.owners[slot] != p {
-		n.owners[slot], n.sole, n.mapped = p, "", true
+	if n.owners[slot] != m {
+		n.owners[slot] = m
+		n.view.Redirected(to)
 		n.requestRefreshLocked() // slots seldom move alone
 	}
-	return p, nil
+	return m, nil
 }
 
-// mayVote returns an error if the reply of p must not count, because another node is the same cluster.
-func (n *cluster) mayVote(p *pool.Pool) error {
-	if !n.learnFrom(p) {
+// replied notes the reply of a member. It returns an error if the reply must not count, because
+// another node is the same cluster.
+func (n *cluster) replied(m *member, err error) error {
+	if !n.isActive() {
 		return nil
 	}
+	kind := refusal.Of(err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if m.doubtful = kind.DoubtsMaster(); m.doubtful {
+		n.requestRefreshLocked()
+	}
 	return n.twin
+}
+
+// assignLocked routes by the map of the view. It gives up on the servers that own no slots, if they
+// fail or the view has left their cluster.
+func (n *cluster) assignLocked() {
+	m, left := n.view.Map(), n.generation != n.view.Generation()
+	if left || n.view.Clustered() {
+		n.active.Store(n.view.Clustered())
+	}
+	if n.members == nil || len(m.Ranges) == 0 && !left {
+		return
+	}
+	if n.twin == nil || left {
+		n.twin = n.claims.claim(n, m)
+	}
+	n.generation, n.owners, n.masters = n.view.Generation(), make([]*member, slots.Count), nil
+	for _, r := range m.Ranges {
+		master, _ := n.memberLocked(n.view.MasterOf(r)) // if it fails, so does the redirect, with the reason
+		for slot := r.First; slot <= r.Last; slot++ {
+			n.owners[slot] = master
+		}
+		if master != nil && !slices.Contains(n.masters, master) {
+			n.masters = append(n.masters, master)
+		}
+	}
+	for endpoint, m := range n.members {
+		if left {
+			m.shownAt = 0 // An open connection may still lead to the old cluster.
+		}
+		if (left || !m.usable()) && !slices.Contains(n.masters, m) {
+			n.retireLocked(endpoint, m)
+		}
+	}
+}
+
+// retireLocked gives up on a server, so that the routes that wait for it can move on. The seed's
+// pool stays open, since its name may be the only way back to the cluster.
+func (n *cluster) retireLocked(endpoint string, m *member) {
+	if !n.work.Enter() {
+		return
+	}
+	if m != n.seed {
+		delete(n.members, endpoint)
+	}
+	go func() {
+		defer n.work.Done()
+		if m.Abandon(); m != n.seed {
+			_ = m.Close() // it returns no error
+		}
+		n.health.forget(m.Pool)
+	}()
 }
 
 func (n *cluster) Close() error {
@@ -203,8 +273,8 @@ func (n *cluster) Close() error {
 	members := n.members
 	n.members = nil
 	n.mu.Unlock()
-	for _, p := range members {
-		n.work.Go(func() { _ = p.Close() }) // it returns no error
+	for _, m := range members {
+		n.work.Go(func() { _ = m.Close() }) // it returns no error
 	}
 	n.work.Wait()
 	return nil

@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// A refresh is one command on an open connection. A node whose masters work makes none unasked.
+// A refresh is one command on an open connection.
 const (
 	refreshPause  = 200 * time.Millisecond // the least time between two refreshes
 	maxWatchPause = 5 * time.Second        // the most, while a master fails
@@ -56,6 +53,7 @@ func (n *cluster) keepRefreshing() {
 		}
 		if now := n.clock.Elapsed(); state.wanted || now >= due {
 			_ = n.Refresh(n.work.Closing) // the next failure or redirect asks again
+			n.census(n.work.Closing, func(now time.Duration) bool { return n.view.CensusDue(now, n.troubledLocked) }, nil)
 			due = now + min((now-began)/watchDivisor, maxWatchPause)
 		}
 		if !n.sleep(refreshPause) {
@@ -69,7 +67,7 @@ func (n *cluster) takeRefresh() refresh {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state := n.refresh
-	state.running = state.wanted || slices.ContainsFunc(n.masters, func(p *pool.Pool) bool { return !usable(p) })
+	state.running = state.wanted || slices.ContainsFunc(n.masters, func(m *member) bool { return !m.usable() })
 	n.refresh = refresh{running: state.running}
 	return state
 }
@@ -85,148 +83,68 @@ func (n *cluster) sleep(d time.Duration) bool {
 }
 
 func (n *cluster) Refresh(ctx context.Context) (err error) {
-	const tries = 3 // a server that fails becomes suspect, so the next try asks another
-	for range tries {
-		if _, known := n.seed.Cluster(); known && !n.isActive() {
-			return nil
+	if !n.isActive() && !n.isPlain() {
+		// This only connects: some proxies hang up at an unknown command.
+		if r := n.do(ctx, n.seed, scripts.Command("PING")); r.Sent != pool.Answered {
+			return r.Err
 		}
-		if err = n.readMap(ctx, n.informant()); err == nil || !n.isActive() || ctx.Err() != nil {
+	}
+	if m, _ := n.seed.Cluster(); m == nil && !n.isActive() {
+		return nil
+	}
+	const tries = 3 // a server that fails is in trouble, so the next try asks another
+	for range tries {
+		n.mu.Lock()
+		informant := n.memberOrSeedLocked(n.view.Informant(n.troubledLocked))
+		n.mu.Unlock()
+		if err = n.readMap(ctx, informant); err == nil || ctx.Err() != nil {
 			break
 		}
 	}
 	return err
 }
 
-// informant returns a server to ask for the map. It is random, so that one with a stale view does
-// not mislead for long.
-func (n *cluster) informant() *pool.Pool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, i := range rand.Perm(len(n.masters)) {
-		if usable(n.masters[i]) {
-			return n.masters[i]
-		}
-	}
-	return n.contactLocked()
-}
-
-func (n *cluster) readMap(ctx context.Context, from *pool.Pool) error {
-	call := clusterSlots
-	if !n.isActive() {
-		call = scripts.Command("PING") // only connects: some proxies hang up at an unknown command
-	}
+func (n *cluster) do(ctx context.Context, m *member, call *scripts.Call) pool.Result {
 	results := make(chan pool.Result, 1)
-	from.Start(pool.Call{Script: call, Began: n.clock.Elapsed(), To: pool.ReceiverFunc(func(_ int, r pool.Result) { results <- r })})
-	var r pool.Result
+	m.Start(pool.Call{Script: call, Began: n.clock.Elapsed(), To: pool.ReceiverFunc(func(_ int, r pool.Result) { results <- r })})
 	select {
-	case r = <-results:
+	case r := <-results:
+		return r
 	case <-ctx.Done():
-		return ctx.Err()
+		return pool.Result{Err: ctx.Err()}
 	}
-	switch {
-	case r.Sent != pool.Answered:
-		return r.Err
-	case call != clusterSlots && n.isActive():
-		return n.readMap(ctx, from)
-	case call != clusterSlots:
-		return nil
+}
+
+func (n *cluster) readMap(ctx context.Context, from *member) error {
+	r := n.do(ctx, from, clusterSlots)
+	s, err := guide.ReadMap(r.Reply, r.Err, from.Host())
+	if err != nil {
+		return err
 	}
-	m, err := slots.ParseMap(r.Reply, from.Host())
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if err != nil && n.masters == nil {
-		// Without a map, only a redirect can lead away from a master that has failed.
-		for slot, p := range n.owners {
-			if p != nil && !usable(p) {
-				n.owners[slot] = nil
-			}
-		}
+	if s.HidesMap {
+		n.forgetFailedOwnersLocked()
+		n.mu.Unlock()
+		return r.Err
 	}
-	n.applyLocked(m)
-	return cmp.Or(r.Err, err)
+	left := n.view.Judge(from.Host(), s) != nil
+	if err = n.view.Update(from.Host(), s, n.clock.Elapsed(), n.troubledLocked); err == nil {
+		n.assignLocked()
+	} else {
+		from.doubtful, err = true, fmt.Errorf("%s: %w", from.Host(), cmp.Or(r.Err, err))
+	}
+	n.mu.Unlock()
+	if left {
+		from.Abandon() // Its next connection is judged with a census.
+	}
+	return err
 }
 
-// applyLocked routes by a new map, and closes the pools of failed servers that own no slots.
-func (n *cluster) applyLocked(m slots.Map) {
-	if len(m.Ranges) == 0 || n.members == nil {
-		return
-	}
-	n.twin = cmp.Or(n.twin, n.claims.claim(n, m))
-	// A cluster of one shard stays on the given address for as long as its master does: behind a
-	// tunnel or a mapped port, the address that it announces cannot be reached.
-	if !n.mapped && usable(n.seed) {
-		n.sole = m.Ranges[0].Members[0].Endpoint
-	}
-	if slices.ContainsFunc(m.Ranges, func(r slots.Range) bool { return r.Members[0].Endpoint != n.sole }) {
-		n.sole = ""
-	}
-	n.owners, n.masters, n.known, n.mapped = make([]*pool.Pool, slots.Count), nil, nil, true
-	for _, r := range m.Ranges {
-		master := n.seed
-		if n.sole == "" {
-			master, _ = n.memberLocked(r.Members[0].Endpoint) // if it fails, so does the redirect, with the reason
-		}
-		for slot := r.First; slot <= r.Last; slot++ {
-			n.owners[slot] = master
-		}
-		if master != nil && !slices.Contains(n.masters, master) {
-			n.masters = append(n.masters, master)
-			for _, member := range r.Members {
-				n.known = append(n.known, member.Endpoint)
-			}
+// forgetFailedOwnersLocked lets a redirect lead away from a master that has failed, if no map can.
+func (n *cluster) forgetFailedOwnersLocked() {
+	for slot, m := range n.owners {
+		if n.masters == nil && m != nil && !m.usable() {
+			n.owners[slot] = nil
 		}
 	}
-	for endpoint, p := range n.members {
-		if !usable(p) && !slices.Contains(n.masters, p) {
-			n.retireLocked(endpoint, p)
-		}
-	}
-}
-
-// retireLocked gives up on a server, so that the routes that wait for it can move on. The seed's
-// pool stays open, since its name may be the only way back to the cluster.
-func (n *cluster) retireLocked(endpoint string, p *pool.Pool) {
-	if !n.work.Enter() {
-		return
-	}
-	if p != n.seed {
-		delete(n.members, endpoint)
-	}
-	go func() {
-		defer n.work.Done()
-		if p.Abandon(); p != n.seed {
-			_ = p.Close() // it returns no error
-		}
-		n.health.forget(p)
-	}()
-}
-
-// Claims keeps one cluster from voting as several nodes of a Locker. The zero value is ready to use.
-type Claims struct {
-	mu    sync.Mutex
-	nodes map[*cluster]map[string]bool // the ids of the members of each node that may vote
-}
-
-// claim returns an error if a server of the map belongs to another node.
-func (c *Claims) claim(n *cluster, m slots.Map) error {
-	ids := make(map[string]bool)
-	for _, r := range m.Ranges {
-		for _, member := range r.Members {
-			ids[member.ID] = strings.Trim(member.ID, "0") != ""
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for other, claimed := range c.nodes {
-		for id := range ids {
-			if other != n && claimed[id] {
-				return fmt.Errorf("%w as %s, which has one vote: give its members in one redis+cluster:// URL", slots.ErrSameCluster, other.Name())
-			}
-		}
-	}
-	if c.nodes == nil {
-		c.nodes = make(map[*cluster]map[string]bool)
-	}
-	c.nodes[n] = ids
-	return nil
 }

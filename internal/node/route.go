@@ -30,7 +30,7 @@ type route struct {
 	slot int
 
 	mu       sync.Mutex // guards what follows; nothing is delivered under it
-	at       *pool.Pool // where the last command went
+	at       *member    // where the last command went
 	inFlight int        // commands at that server, or in backoff
 	singly   bool
 	stalled  bool      // a reply is late, so nothing may wait for it
@@ -43,10 +43,10 @@ type routed struct {
 	route  *route
 	call   pool.Call // as it was given
 	number int
-	server *pool.Pool // that has it
+	server *member // that has it
 
 	retries int
-	ask     *pool.Pool    // where it goes next, after ASK
+	ask     *member       // where it goes next, after ASK
 	backoff time.Duration // before it goes there
 	failure pool.Result   // what it ends with unless it is sent again
 }
@@ -54,7 +54,7 @@ type routed struct {
 // patient is a routed whose receiver takes late replies.
 type patient struct{ *routed }
 
-func (r *route) server() *pool.Pool {
+func (r *route) server() *member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.inFlight > 0 {
@@ -100,6 +100,9 @@ func (r *route) sendLocked(c *routed, call pool.Call) error {
 	if _, waits := c.call.To.(pool.LateReceiver); waits {
 		call.To = patient{c}
 	}
+	if call.Script.Effect != 0 {
+		r.node.confirm(r.at, call.Began)
+	}
 	if err := r.at.Enqueue(call); err != nil {
 		r.node.requestRefresh()
 		return err
@@ -131,7 +134,7 @@ func (c *routed) Deliver(node int, result pool.Result) {
 		result.Sent = pool.Maybe
 	}
 	if result.Sent == pool.Answered {
-		result.Err = cmp.Or(r.node.mayVote(c.server), result.Err)
+		result.Err = cmp.Or(r.node.replied(c.server, result.Err), result.Err)
 	}
 	if result.Err == nil || !c.planRetry(&result) || !r.park(c) {
 		c.call.To.Deliver(node, result) // before the route may move on, which keeps the replies in order
@@ -176,8 +179,7 @@ func (c *routed) planRetry(result *pool.Result) bool {
 		if bare := c.call.Script.Bare; bare != nil {
 			c.call.Script, c.backoff = bare, 0
 		}
-	case refusal.ClusterDown:
-		n.requestRefresh()
+	case refusal.ClusterDown: // The node is looking for another master.
 	default:
 		return false
 	}

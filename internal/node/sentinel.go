@@ -1,83 +1,63 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// group is a node whose server is the master that its Sentinels name.
+// group is a node whose server is the master that its Sentinels name. It carries out the polls of
+// a [topology.Group].
 type group struct {
 	standalone
 	masterName string
-	sentinels  []*sentinel
-	dial       pool.DialFunc
+	template   pool.Config // of a Sentinel
 	timeout    time.Duration
-	guarded    bool // each new connection vouches for the master, so a minority is not believed
+	clock      clock.Clock
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-}
 
-// master is what a Sentinel says of its group. It is the remote address of the pool's connections.
-type master struct {
-	endpoint string
-	epoch    uint64 // grows with each failover
-}
-
-func (master) Network() string  { return "tcp" }
-func (m master) String() string { return m.endpoint }
-
-type masterConn struct {
-	net.Conn
-	master master
-}
-
-func (c masterConn) RemoteAddr() net.Addr { return c.master }
-
-// Close discards unsent data, as the pool does with a socket that it can see: old commands should
-// not arrive later.
-func (c masterConn) Close() error {
-	conn := c.Conn
-	if layered, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = layered.NetConn()
-	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // Closing is what matters.
-	}
-	return conn.Close()
+	mu        sync.Mutex // guards what follows, and the polls
+	view      *topology.Group
+	sentinels map[string]*sentinel // by endpoint
 }
 
 func newGroup(c pool.Config, name string, sentinels []pool.Config) (Node, error) {
-	g := &group{masterName: name, dial: c.Dial, timeout: c.Timeout, guarded: c.FailoverGuard > 0}
-	if g.dial == nil {
-		g.dial = new(net.Dialer).DialContext
-	}
+	g := &group{masterName: name, template: sentinels[0], timeout: c.Timeout, clock: c.Clock, sentinels: map[string]*sentinel{}}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	var listed []string
 	for _, config := range sentinels {
 		p, err := pool.New(config)
 		if err != nil {
 			return nil, err
 		}
-		g.sentinels = append(g.sentinels, &sentinel{group: g, server: p, turn: make(chan struct{}, 1)})
+		listed = append(listed, p.Host())
+		g.sentinels[p.Host()] = g.newSentinel(p.Host(), p)
 	}
-	c.Dial, c.Moved = g.dialMaster, g.moved
+	g.view = topology.NewGroup(listed, c.FailoverGuard > 0, c.Timeout/4)
+	if c.Dial == nil {
+		c.Dial = new(net.Dialer).DialContext
+	}
+	c.Moved, guide.Of(&c).Locate = g.moved, g.locate
 	var err error
 	if g.Pool, err = pool.New(c); err != nil {
 		return nil, err
 	}
-	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g, nil
 }
 
 func (g *group) Close() error {
-	err := g.Pool.Close() // first, since only the pool starts questions
+	err := g.Pool.Close() // first, since only the pool starts polls
 	g.cancel()
 	g.wg.Wait()
 	for _, s := range g.sentinels {
@@ -86,105 +66,109 @@ func (g *group) Close() error {
 	return err
 }
 
-func (g *group) dialMaster(ctx context.Context, network, _ string) (net.Conn, error) {
-	m, _, err := g.locate(ctx)
+// followed is the master for which a connection was opened. The pool keeps it as the connection's
+// remote address.
+type followed struct {
+	topology.Master
+	at time.Duration // about when the server has told its uptime
+}
+
+func (*followed) Network() string  { return "tcp" }
+func (f *followed) String() string { return f.Ways()[0].Endpoint }
+
+func (g *group) locate(ctx context.Context, _ string) (guide.Destination, error) {
+	m, err := g.poll(ctx)
 	if err != nil {
-		return nil, err
+		return guide.Destination{}, err
 	}
-	conn, err := g.dial(ctx, network, m.endpoint)
-	if err != nil || conn == nil {
-		return nil, err
+	remote := &followed{Master: m}
+	admit := func(_ context.Context, s topology.Server) error {
+		remote.at = g.clock.Elapsed()
+		return m.Admit(s)
 	}
-	return masterConn{conn, m}, nil
+	return guide.Destination{Ways: m.Ways(), Admit: admit, Remote: remote}, nil
 }
 
-// moved believes a minority only if it knows of a later failover. A majority may have a lower epoch
-// than the connection, because epochs start over when a group is set up anew.
-func (g *group) moved(ctx context.Context, _ pool.Identity, remote net.Addr) bool {
-	current, _ := remote.(master)
-	m, majority, err := g.locate(ctx)
-	return err == nil && m.endpoint != current.endpoint && (majority || m.epoch > current.epoch)
+func (g *group) moved(ctx context.Context, id pool.Identity, remote net.Addr) bool {
+	old := remote.(*followed)
+	var s topology.Server
+	if id.Server != 0 {
+		s = topology.Server{RunID: id.RunID, Uptime: id.Uptime + g.clock.Elapsed() - old.at}
+	}
+	m, err := g.poll(ctx)
+	return err == nil && m.Replaces(old.Master, s)
 }
 
-// locate asks all Sentinels, and returns once a majority has answered: if most of them know of a
-// failover, one of those is among any majority. It uses no answer from before the call.
-func (g *group) locate(ctx context.Context) (m master, majority bool, err error) {
+// poll asks the Sentinels for their master. It uses no answer from before the call.
+func (g *group) poll(ctx context.Context) (topology.Master, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer, len(g.sentinels))
-	for _, s := range g.sentinels {
-		g.wg.Go(func() { answers <- s.ask(ctx.Done()) }) //nolint:contextcheck // connections outlive the question
-	}
-	t := tally{listed: len(g.sentinels), votes: map[master]int{}}
-	var patience <-chan time.Time
-collect:
-	for range g.sentinels {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	poll, answered := g.view.Poll(g.clock.Elapsed()), make(chan struct{}, 1)
+	for ctx.Err() == nil {
+		now := g.clock.Elapsed()
+		step := poll.Next(now)
+		for _, endpoint := range step.Ask {
+			g.askLocked(poll, endpoint, ctx.Done(), answered)
+		}
+		if step.Done {
+			break
+		}
+		var wake <-chan time.Time
+		if step.WakeAt != 0 {
+			wake = time.After(step.WakeAt - now)
+		}
+		g.mu.Unlock()
 		select {
-		case a := <-answers:
-			t.add(a)
-		case <-patience:
-			break collect
+		case <-answered:
+		case <-wake:
 		case <-ctx.Done():
-			break collect
 		}
-		m, ok := t.newest()
-		if ok && t.majority() {
-			return m, true, nil
-		}
-		if ok && !g.guarded && patience == nil {
-			patience = time.After(g.timeout / 4)
-		}
+		g.mu.Lock()
 	}
-	if m, ok := t.newest(); ok && !g.guarded {
-		return m, false, nil
+	g.dismissLocked()
+	m, err := poll.Result()
+	if none := (*topology.NoMasterError)(nil); errors.As(err, &none) && !none.Permanent {
+		err = refusal.Transient(err)
 	}
-	return master{}, false, t.failure(g.guarded)
+	return m, err
 }
 
-// tally counts the answers to one question.
-type tally struct {
-	listed, named, refused int
-	votes                  map[master]int
-	refusal, outage        error // the first failure that is permanent, and the first that is not
-}
-
-func (t *tally) add(a answer) {
-	switch {
-	case a.err == nil:
-		t.named++
-		t.votes[a.master]++
-	case pool.Permanent(a.err):
-		t.refused++
-		t.refusal = cmp.Or(t.refusal, a.err)
-	default:
-		t.outage = cmp.Or(t.outage, a.err)
+// askLocked has a goroutine add the answer from an endpoint to the poll, and signal that.
+func (g *group) askLocked(poll *topology.Poll, endpoint string, unwanted <-chan struct{}, answered chan<- struct{}) {
+	s := g.sentinels[endpoint]
+	if s == nil {
+		s = g.discoveredLocked(endpoint)
+		g.sentinels[endpoint] = s
 	}
+	g.wg.Go(func() {
+		report := s.ask(unwanted)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		poll.Add(endpoint, report, g.clock.Elapsed())
+		select {
+		case answered <- struct{}{}:
+		default:
+		}
+	})
 }
 
-func (t *tally) majority() bool { return t.named > t.listed/2 }
+// discoveredLocked returns a Sentinel that the URL does not list. It is reached like those that it does.
+func (g *group) discoveredLocked(endpoint string) *sentinel {
+	c, to := g.template, guide.Destination{Ways: []topology.Way{g.view.Way(endpoint)}}
+	guide.Of(&c).Locate = func(context.Context, string) (guide.Destination, error) { return to, nil }
+	p, _ := pool.New(c) // newGroup has made a pool of the template.
+	return g.newSentinel(endpoint, p)
+}
 
-// newest returns the master with the highest epoch and then the most votes, if there is only one.
-func (t *tally) newest() (best master, ok bool) {
-	for m, votes := range t.votes {
-		if order := cmp.Or(cmp.Compare(m.epoch, best.epoch), votes-t.votes[best]); order >= 0 {
-			best, ok = m, order > 0
+// dismissLocked closes the connections to Sentinels that are no longer needed.
+func (g *group) dismissLocked() {
+	for endpoint, s := range g.sentinels {
+		if !g.view.Needs(endpoint) {
+			s.dismiss()
+			g.wg.Go(func() { _ = s.server.Close() }) // It returns no error.
+			delete(g.sentinels, endpoint)
 		}
 	}
-	return best, ok
-}
-
-// failure says why no master was found. It is permanent only if the refusals alone prevent that.
-func (t *tally) failure(guarded bool) error {
-	needed, text := 1, "no Sentinel named the master"
-	if guarded {
-		needed = t.listed/2 + 1
-		text = fmt.Sprintf("%d of %d Sentinels named the master, and the failover guard needs %d", t.named, t.listed, needed)
-	}
-	switch {
-	case t.named >= needed:
-		return errors.New("the Sentinels name different masters: check that they watch the same group")
-	case t.listed-t.refused < needed:
-		return fmt.Errorf("%s: %w", text, t.refusal)
-	}
-	return errors.New(text + ": " + cmp.Or(t.refusal, t.outage, pool.ErrTimeout).Error())
 }

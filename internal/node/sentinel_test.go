@@ -17,6 +17,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // names returns a Sentinel's replies to one question.
 func names(host string, epoch int) string {
-	return fmt.Sprintf("*2\r\n$12\r\nconfig-epoch\r\n$%d\r\n%d\r\n*2\r\n+%s\r\n+1\r\n", len(strconv.Itoa(epoch)), epoch, host)
+	return fmt.Sprintf("*2\r\n$12\r\nconfig-epoch\r\n$%d\r\n%d\r\n*2\r\n+%s\r\n+1\r\n*0\r\n", len(strconv.Itoa(epoch)), epoch, host)
 }
 
 type fakeGroup struct {
@@ -49,7 +50,10 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 		client, server := net.Pipe()
 		go func() {
 			for conn := redis.NewConn(server, 0, 0); conn.Err() == nil; {
-				if args, _ := redis.Strings(conn.Receive()); len(args) == 3 && args[1] == "MASTER" {
+				switch args, _ := redis.Strings(conn.Receive()); {
+				case len(args) == 2 && args[1] == "MYID":
+					_, _ = fmt.Fprintf(server, "+%d\r\n", i)
+				case len(args) == 3 && args[1] == "MASTER":
 					f.questions.Add(1)
 					time.Sleep(time.Duration(i) * time.Millisecond)
 					_, _ = io.WriteString(server, replies[i-1])
@@ -58,7 +62,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 		}()
 		return client, nil
 	}
-	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Logger: slog.Default()}, new(Claims))
+	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Clock: clock.System(), Logger: slog.Default()}, new(Claims))
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		require.NoError(t, n.Close())
@@ -75,35 +79,27 @@ func TestAMinorityOfSentinelsNeitherDelaysNorMisleads(t *testing.T) {
 		for _, guard := range []time.Duration{0, time.Minute} {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				m, _, err := fake(t, guard, bad, good, good).locate(t.Context())
+				m, err := fake(t, guard, bad, good, good).poll(t.Context())
 				require.NoError(t, err)
-				require.Equal(t, "new:1", m.endpoint, bad)
+				require.Equal(t, "new:1", m.Ways()[0].Endpoint, bad)
 				require.LessOrEqual(t, time.Since(began), 3*time.Millisecond)
 			})
 		}
 	}
 }
 
-func TestTheHighestEpochWins(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		require.True(t, fake(t, time.Minute, names("old", 1), names("new", 2), dead).moved(t.Context(), pool.Identity{}, master{"old:1", 1}))
-	})
-}
-
 func TestOnlyTheGuardNeedsAMajorityOfSentinels(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		_, _, err := fake(t, time.Minute, names("old", 1), hung, denied).locate(t.Context())
+		_, err := fake(t, time.Minute, names("old", 1), hung, denied).poll(t.Context())
 		require.ErrorContains(t, err, "1 of 3 Sentinels")
 		require.False(t, pool.Permanent(err))
 
 		f, began := fake(t, 0, names("old", 1), hung, denied), time.Now()
-		m, _, err := f.locate(t.Context())
+		m, err := f.poll(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, "old:1", m.endpoint)
+		require.Equal(t, "old:1", m.Ways()[0].Endpoint)
 		require.Less(t, time.Since(began), f.timeout/2)
-		require.False(t, f.moved(t.Context(), pool.Identity{}, master{"new:1", 2}))
 	})
 }
 
@@ -114,7 +110,7 @@ func TestSentinelsAreAskedOnDemandOverKeptConnections(t *testing.T) {
 		time.Sleep(time.Hour)
 		require.Zero(t, f.dials.Load())
 		for range 5 {
-			_, _, err := f.locate(t.Context())
+			_, err := f.poll(t.Context())
 			require.NoError(t, err)
 			time.Sleep(time.Hour)
 		}
@@ -141,8 +137,8 @@ func FuzzSentinelReplies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, reply string) {
 		synctest.Test(t, func(t *testing.T) {
-			if m, _, err := fake(t, 0, reply, dead, dead).locate(t.Context()); err == nil {
-				_, err = pool.ParseAddress(m.endpoint)
+			if m, err := fake(t, 0, reply, dead, dead).poll(t.Context()); err == nil {
+				_, err = pool.ParseAddress(m.Ways()[0].Endpoint)
 				require.NoError(t, err)
 			}
 		})

@@ -81,5 +81,10 @@ func (s *Script) underGuard(name, onPause string) *Script {
 	return g
 }
 
+// OnMasterOnly is put before the source of a script to keep it from running on a replica.
+const OnMasterOnly = `if not string.find(tostring(redis.pcall('INFO', 'replication')), 'role:master', 1, true) then
+return redis.error_reply('READONLY the server is a replica') end
+`
+
 // All returns every script, in the order of their indexes.
 func All() []*Script { return all }

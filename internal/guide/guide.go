@@ -1,0 +1,47 @@
+// Package guide lets this repository tell a pool where its server is, without a field of
+// pool.Config that would be a promise to all programs.
+package guide
+
+import (
+	"context"
+	"net"
+
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/topology"
+)
+
+// Guide is what a pool asks for each new connection. A nil function leaves the matter to the pool's
+// configuration. The pools for the members of a cluster inherit the guide of its first pool.
+type Guide struct {
+	// Locate says where to connect, given the endpoint of the pool's address.
+	Locate func(ctx context.Context, endpoint string) (Destination, error)
+	// Access says how to dial an endpoint and log in there.
+	Access func(endpoint string) Access
+}
+
+// Destination is where a connection should lead.
+type Destination struct {
+	// Ways are tried in turn. There is at least one.
+	Ways []topology.Way
+	// Admit, unless it is nil, returns an error if the server that was reached must carry no locks.
+	Admit func(context.Context, topology.Server) error
+	// Remote, unless it is nil, is given to pool.Config.Moved as the connection's remote address.
+	Remote net.Addr
+}
+
+// Access replaces the fields of the same names in pool.Config, and the login in its address.
+type Access struct {
+	Dial            func(ctx context.Context, network, address string) (net.Conn, error)
+	User            string
+	Password        secret.Text
+	Credentials     func(context.Context) (user, password string, err error)
+	NextCredentials func(ctx context.Context, oldUser, oldPassword string) (user, password string)
+}
+
+// Holder is embedded in pool.Config under an unexported alias, so it must export nothing.
+type Holder struct{ held Guide }
+
+func (h *Holder) guide() *Guide { return &h.held }
+
+// Of returns the guide of a *pool.Config, to be read or changed.
+func Of(config interface{ guide() *Guide }) *Guide { return config.guide() }

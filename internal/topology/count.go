@@ -1,0 +1,145 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// smallestGroup is the least number of Sentinels that Redis advises. One that knows so many is not
+// taken for reset, because operators also set a quorum out of reach to suspend failovers.
+const smallestGroup = 3
+
+// count is the votes of a poll.
+type count struct {
+	claims []Claim // one for each Sentinel that has answered
+	size   int     // of the group
+	needed int     // votes for one master
+}
+
+// count does not depend on the order in which the answers have come.
+func (p *Poll) count() (c count) {
+	voters, listed, ids := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, endpoint := range p.group.listed {
+		listed[voterOf(endpoint, p.answers[endpoint])] = true
+	}
+	informed, quorum := false, 0
+	for _, endpoint := range slices.Sorted(maps.Keys(p.answers)) {
+		r := p.answers[endpoint]
+		if r.Err != nil {
+			continue
+		}
+		if voter := voterOf(endpoint, r); !voters[voter] {
+			voters[voter] = true
+			c.claims = append(c.claims, r.Master)
+		}
+		ids[r.ID] = true
+		for _, peer := range r.Peers {
+			ids[peer.ID] = true
+		}
+		c.size, quorum = max(c.size, 1+r.Others), max(quorum, r.Quorum)
+		informed = informed || 1+r.Others >= min(r.Quorum, smallestGroup)
+	}
+	delete(ids, "")
+	c.size = max(c.size, len(ids), len(listed), len(voters))
+	c.needed = c.size/2 + 1
+	if !informed {
+		c.needed = max(c.needed, quorum)
+	}
+	return c
+}
+
+// voterOf is the same for all addresses of a Sentinel, if that tells who it is.
+func voterOf(endpoint string, r Report) string { return cmp.Or(r.ID, r.Process, endpoint) }
+
+// supporters returns the master of a claim, with all claims that name the same server.
+func (c count) supporters(claim Claim) Master {
+	agreeing := slices.DeleteFunc(slices.Clone(c.claims), func(other Claim) bool { return !claim.sameServer(other) })
+	return Master{claims: agreeing, majority: len(agreeing) >= c.needed}
+}
+
+func (c count) majority() (Master, bool) {
+	for _, claim := range c.claims {
+		if m := c.supporters(claim); m.majority {
+			return m, true
+		}
+	}
+	return Master{}, false
+}
+
+// newest returns the master with the highest epoch and then the most votes, if there is only one.
+func (c count) newest() (best Master, ok bool) {
+	for _, claim := range c.claims {
+		m := c.supporters(claim)
+		switch order := cmp.Or(cmp.Compare(m.epoch(), best.epoch()), len(m.claims)-len(best.claims)); {
+		case order > 0:
+			best, ok = m, true
+		case order == 0 && !slices.Contains(best.claims, claim):
+			ok = false
+		}
+	}
+	return best, ok
+}
+
+// NoMasterError says why a poll has found no master.
+type NoMasterError struct {
+	// Permanent says that the Sentinels which refuse us for good are enough to prevent a result.
+	Permanent bool
+
+	text  string
+	cause error // why a Sentinel has not voted; nil if all have
+}
+
+func (e *NoMasterError) Error() string {
+	if e.cause == nil {
+		return e.text
+	}
+	return e.text + ": " + e.cause.Error()
+}
+
+func (e *NoMasterError) Unwrap() error { return e.cause }
+
+func (p *Poll) failure(c count) error {
+	var refusal, outage error
+	refused, votes := 0, 0
+	for _, endpoint := range p.asked {
+		switch r, answered := p.answers[endpoint]; {
+		case r.Permanent:
+			refused, refusal = refused+1, cmp.Or(refusal, r.Err)
+		case !answered:
+			outage = cmp.Or(outage, errors.New("no answer from Sentinel "+endpoint))
+		default:
+			outage = cmp.Or(outage, r.Err)
+		}
+	}
+	for _, claim := range c.claims {
+		votes = max(votes, len(c.supporters(claim).claims))
+	}
+	e, needed := &NoMasterError{cause: cmp.Or(refusal, outage)}, 1
+	switch {
+	case p.group.guarded:
+		needed = c.needed
+		e.text = fmt.Sprintf("%d of %d Sentinels named the same master, and the failover guard needs %d%s", votes, c.size, needed, p.advice(c))
+	case votes == 0:
+		e.text = "no Sentinel named the master"
+	default:
+		e.text = "the Sentinels name different masters: check that they watch the same group"
+	}
+	e.Permanent = refused > 0 && c.size-refused < needed && len(p.pending()) == 0 && (outage == nil || len(p.asked) <= c.size)
+	return e
+}
+
+// advice explains a group that is not what the URL suggests.
+func (p *Poll) advice(c count) string {
+	switch {
+	case c.needed > c.size/2+1:
+		return " (they know fewer Sentinels than their quorum)"
+	case c.size > len(p.asked):
+		return " (list all Sentinels in the URL, or allow SENTINEL SENTINELS)"
+	case c.size > len(p.group.listed):
+		return " (Sentinels that the URL does not list count, too, and removed ones until SENTINEL RESET)"
+	}
+	return ""
+}

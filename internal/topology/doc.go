@@ -1,0 +1,38 @@
+// Package topology decides which server is the master. Sentinels and the members of a Redis Cluster
+// are witnesses: what they say goes in, and a master or the reason for none comes out. The package
+// does no I/O and reads no clock, and its types are not safe for concurrent use.
+//
+// Witnesses may be dead, hung, stale, reset, split, behind NAT, or missing from the URL. The rules
+// for a Sentinel [Group] are:
+//
+//   - Majority. The master is the server that most Sentinels of the group name. Without the
+//     failover guard, the highest epoch decides if no majority agrees in time.
+//   - Whole group. The group is every Sentinel that the URL lists or that a witness knows, dead or
+//     alive. Those that the URL lacks are asked at the addresses that their peers announce.
+//   - One vote. A Sentinel has one vote under all its addresses. At an announced address it must
+//     show the id under which it was announced.
+//   - Reset. A Sentinel that knows fewer Sentinels than its quorum has forgotten some. If only such
+//     witnesses have answered, the votes must reach that quorum, too.
+//   - URL first. Sentinels from earlier polls are asked only if no listed one answers, so that a
+//     group which was set up anew is followed.
+//   - Identity. Two Sentinels name the same server if they give the same address or the same run id.
+//     A server is refused if it has another run id, and was running when they read theirs.
+//
+// The rules for a [Cluster] are:
+//
+//   - First contact. The cluster is the one to which most listed addresses lead. If too few answer
+//     in time, it is the one to which most of those lead.
+//   - Membership. A server carries locks only while its slot map has most of the members that we
+//     know. Any other map is a reason for a [Census], and is never believed by itself.
+//   - Succession. We leave our cluster only for one to which most listed addresses lead, and only if
+//     no member of ours is left or a listed name has moved. A name is moved on purpose, while an IP
+//     address is reused by accident.
+//   - Rotation. The masters are asked for the map in turn, and others if all of them are in trouble.
+//     While a master is in trouble, a census prefers the map that has replaced it.
+//
+// For both, an announced address is a hint, and one of several [Way]s:
+//
+//   - The listed address at which a server was reached comes before the one that it announces.
+//   - A loopback address from another machine means that machine first, and ours second.
+//   - A witness's certificate may be for its own name or address, or for a name in the URL.
+package topology

@@ -1,0 +1,77 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A Claim is what one Sentinel says of the master.
+type Claim struct {
+	Endpoint string
+	Epoch    uint64        // grows with each failover
+	RunID    string        // empty for a moment after a failover, and old after a restart
+	RunIDAge time.Duration // since the Sentinel has read it
+
+	located string // the endpoint as seen from here
+}
+
+func (c Claim) sameServer(other Claim) bool {
+	return c.located == other.located || c.RunID != "" && c.RunID == other.RunID
+}
+
+// Master is the result of a [Poll].
+type Master struct {
+	claims   []Claim // that agree
+	majority bool
+}
+
+// Ways returns the addresses under which the Sentinels know the master.
+func (m Master) Ways() []Way {
+	var located, local []string
+	for _, c := range m.claims {
+		located = appendNew(located, c.located)
+		local = appendNew(local, c.Endpoint)
+	}
+	slices.Sort(located)
+	if len(local) == 1 {
+		located = appendNew(located, local[0])
+	}
+	ways := make([]Way, len(located))
+	for i, endpoint := range located {
+		ways[i].Endpoint = endpoint
+	}
+	return ways
+}
+
+func (m Master) epoch() (highest uint64) {
+	for _, c := range m.claims {
+		highest = max(highest, c.Epoch)
+	}
+	return highest
+}
+
+func (m Master) is(s Server) bool {
+	return s.RunID != "" && slices.ContainsFunc(m.claims, func(c Claim) bool { return c.RunID == s.RunID })
+}
+
+// Admit returns an error if the master's address has led to another server than the Sentinels see.
+func (m Master) Admit(s Server) error {
+	const rounding = 2 * time.Second // An uptime is the difference of two times in whole seconds.
+	contradicts := func(c Claim) bool { return c.RunID != "" && s.Uptime > c.RunIDAge+rounding }
+	if i := slices.IndexFunc(m.claims, contradicts); i >= 0 && s.RunID != "" && !m.is(s) {
+		return fmt.Errorf("the Sentinels name %s, but from here that address leads to another server than their master", m.claims[i].Endpoint)
+	}
+	return nil
+}
+
+// Replaces reports whether a connection should leave the server s, which it has reached as the
+// master old. A minority is believed only if it knows of a later failover. A majority may have a
+// lower epoch, because epochs start over when a group is set up anew.
+func (m Master) Replaces(old Master, s Server) bool {
+	sameAsOld := func(c Claim) bool { return slices.ContainsFunc(old.claims, c.sameServer) }
+	if m.is(s) || slices.ContainsFunc(m.claims, sameAsOld) && m.Admit(s) == nil {
+		return false
+	}
+	return m.majority || m.epoch() > old.epoch()
+}

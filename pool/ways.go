@@ -1,0 +1,148 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/topology"
+)
+
+// guided gives Config a guide, which only this repository can set.
+type guided = guide.Holder
+
+// arrival is how a connection has reached the server.
+type arrival struct {
+	endpoint string
+	name     string // in its certificate; empty for the default
+}
+
+// dialLink connects and logs in, on the first way to the server that works. The one that worked
+// last time comes first, and each gets an equal share of the time.
+func (p *Pool) dialLink(ctx context.Context) (*link, error) {
+	limit := connectTimeouts * p.config.Timeout
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	to, err := p.locate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ways, last := slices.Clone(to.Ways), *cmp.Or(p.arrived.Load(), new(arrival))
+	if i := slices.IndexFunc(ways, func(w topology.Way) bool { return w.Endpoint == last.endpoint }); i > 0 {
+		ways = slices.Concat(ways[i:i+1], ways[:i], ways[i+1:])
+	}
+	var failures []error
+	for _, way := range ways {
+		l, err := p.dialWay(ctx, way, last.name, limit/time.Duration(len(ways)))
+		if err == nil {
+			l.destination = to
+			return l, nil
+		}
+		if len(ways) == 1 || errors.Is(err, ErrClosed) {
+			return nil, err
+		}
+		failures = append(failures, fmt.Errorf("at %s: %w", way.Endpoint, err))
+	}
+	if slices.ContainsFunc(failures, func(err error) bool { return !Permanent(err) }) {
+		return nil, refusal.Transient(errtext.Join(failures))
+	}
+	return nil, errtext.Join(failures)
+}
+
+func (p *Pool) locate(ctx context.Context) (guide.Destination, error) {
+	locate := guide.Of(&p.config).Locate
+	if locate == nil {
+		return guide.Destination{Ways: []topology.Way{{Endpoint: p.address.Endpoint}}}, nil
+	}
+	to, err := locate(ctx, p.address.Endpoint)
+	if p.ctx.Err() != nil {
+		err = ErrClosed
+	}
+	return to, err
+}
+
+// dialWay expects the certificate to be for the given name, if the way allows that. If it is for
+// another name that the way allows, dialWay connects again: checking several names on one
+// connection would bypass the verification that the user has configured.
+func (p *Pool) dialWay(ctx context.Context, way topology.Way, name string, limit time.Duration) (*link, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if !slices.Contains(way.Names, name) {
+		name = cmp.Or(way.Names...)
+	}
+	at := arrival{way.Endpoint, name}
+	l, err := p.dialAt(ctx, at)
+	if mismatch := (x509.HostnameError{}); errors.As(err, &mismatch) && p.config.TLS != nil && p.config.TLS.ServerName == "" {
+		if i := slices.IndexFunc(way.Names, func(name string) bool { return mismatch.Certificate.VerifyHostname(name) == nil }); i >= 0 {
+			at.name = way.Names[i]
+			l, err = p.dialAt(ctx, at)
+		}
+	}
+	if err == nil && way.NodeID != "" {
+		err = l.expectNode(ctx, way.NodeID)
+	}
+	if err != nil {
+		return nil, p.dialError(ctx, secret.Cleaned(err))
+	}
+	p.arrived.Store(&at)
+	return l, nil
+}
+
+var errOtherMember = errors.New("the address leads to another member of the cluster")
+
+// expectNode cuts a new link unless it leads to the member with the id, as far as the server tells.
+func (l *link) expectNode(ctx context.Context, id string) error {
+	stop := context.AfterFunc(ctx, l.cut)
+	shown, err := guide.AskNodeID(func(command string, args ...any) (any, error) { return l.conn.DoWithTimeout(0, command, args...) })
+	if !stop() {
+		err = cmp.Or(err, ctx.Err())
+	}
+	if err == nil && shown != "" && shown != id {
+		err = errOtherMember
+	}
+	if err != nil {
+		l.cut()
+	}
+	return err
+}
+
+// accessTo returns how to dial an endpoint and log in there.
+func (p *Pool) accessTo(endpoint string) guide.Access {
+	if access := guide.Of(&p.config).Access; access != nil {
+		return access(endpoint)
+	}
+	c := &p.config
+	return guide.Access{Dial: c.Dial, User: p.address.User, Password: p.address.password, Credentials: c.Credentials, NextCredentials: c.NextCredentials}
+}
+
+// admit lets the guide judge the server of a new link. Its refusal may pass, as the address may
+// lead to the right server next time.
+func (l *link) admit(ctx context.Context, s topology.Server) error {
+	if l.destination.Admit == nil {
+		return nil
+	}
+	if l.identity.Server != 0 {
+		s.RunID, s.Uptime = l.identity.RunID, l.identity.Uptime
+	}
+	if err := l.destination.Admit(ctx, s); err != nil {
+		return refusal.Transient(err)
+	}
+	return nil
+}
+
+// remoteAddr returns what [Config.Moved] is told of the link.
+func (l *link) remoteAddr() net.Addr {
+	if l.destination.Remote != nil || l.wire == nil {
+		return l.destination.Remote
+	}
+	return l.wire.RemoteAddr()
+}
