@@ -2,12 +2,18 @@ package goredis
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"net"
 	"net/url"
+	"reflect"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -26,23 +32,99 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 	case len(c.Addrs) == 0:
 		return pool.Config{}, errors.New("a cluster client without addresses")
 	}
-	o := &redis.Options{
-		Network: "tcp", Addr: c.Addrs[0], Dialer: c.Dialer, TLSConfig: c.TLSConfig,
-		DialTimeout: cmp.Or(c.DialTimeout, defaultDialTimeout), ConnMaxLifetime: c.ConnMaxLifetime,
-		Username: c.Username, Password: c.Password,
-		CredentialsProvider:          c.CredentialsProvider,
-		CredentialsProviderContext:   c.CredentialsProviderContext,
-		StreamingCredentialsProvider: c.StreamingCredentialsProvider,
+	members := &members{cluster: c, access: map[string]compat.Access{}}
+	seed, err := members.options(c.Addrs[0])
+	if err != nil {
+		return pool.Config{}, err
 	}
-	if o.Dialer == nil {
-		o.Dialer = redis.NewDialer(o)
-	}
-	node, spares := config(o, number), url.Values{}
+	node, spares := config(seed, c.Addrs[0], number), url.Values{}
 	for _, addr := range c.Addrs[1:] {
 		spares.Add("addr", withHost(addr))
 	}
 	if len(spares) > 0 {
 		node.Address += "?" + spares.Encode()
 	}
+	if members.differ() {
+		compat.SetAccess(&node, members.accessTo)
+	}
 	return node, nil
+}
+
+// maxMembers bounds what is remembered of addresses that may have gone.
+const maxMembers = 1000
+
+// members finds out how a cluster client reaches each of its servers.
+type members struct {
+	cluster *redis.ClusterOptions
+
+	mu     sync.Mutex // guards access; NewClient is not called under it
+	access map[string]compat.Access
+}
+
+// differ reports whether the program has a NewClient of its own, which may give each server
+// another address, dialer or login.
+func (m *members) differ() bool {
+	own := m.cluster.NewClient
+	return own != nil && reflect.ValueOf(own).Pointer() != reflect.ValueOf(redis.NewClient).Pointer()
+}
+
+// options returns the options of the client that the cluster client would make for an address.
+func (m *members) options(addr string) (*redis.Options, error) {
+	c := m.cluster
+	o := &redis.Options{
+		Network: "tcp", Addr: addr, Dialer: c.Dialer, TLSConfig: c.TLSConfig,
+		DialTimeout: cmp.Or(c.DialTimeout, defaultDialTimeout), ConnMaxLifetime: c.ConnMaxLifetime,
+		Username: c.Username, Password: c.Password,
+		CredentialsProvider:          c.CredentialsProvider,
+		CredentialsProviderContext:   c.CredentialsProviderContext,
+		StreamingCredentialsProvider: c.StreamingCredentialsProvider,
+	}
+	if !m.differ() {
+		if o.Dialer == nil {
+			o.Dialer = redis.NewDialer(o)
+		}
+		return o, nil
+	}
+	client := c.NewClient(o)
+	if client == nil {
+		return nil, errors.New("the cluster client's NewClient returns nil")
+	}
+	_ = client.Close() // It has not connected.
+	return client.Options(), nil
+}
+
+func (m *members) accessTo(endpoint string) compat.Access {
+	m.mu.Lock()
+	access, known := m.access[endpoint]
+	m.mu.Unlock()
+	if known {
+		return access
+	}
+	o, err := m.options(m.asListed(endpoint))
+	if err != nil {
+		return compat.Access{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, err }}
+	}
+	var login pool.Config
+	setCredentials(&login, o)
+	access = compat.Access{
+		Dial: dialer(o, endpoint), User: o.Username, Password: compat.NewSecret(o.Password),
+		Credentials: login.Credentials, NextCredentials: login.NextCredentials,
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.access) >= maxMembers {
+		clear(m.access)
+	}
+	m.access[endpoint] = access
+	return access
+}
+
+// asListed returns an endpoint in the program's spelling, by which its NewClient may look it up.
+func (m *members) asListed(endpoint string) string {
+	for _, addr := range m.cluster.Addrs {
+		if strings.EqualFold(withHost(addr), endpoint) {
+			return addr
+		}
+	}
+	return endpoint
 }

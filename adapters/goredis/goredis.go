@@ -45,7 +45,8 @@ import (
 // masters.
 //
 // A server and its replicas are not independent. A failover client is one node. So is a cluster
-// client, whose NewClient option does not apply. Rings and types that wrap a client, such as an
+// client. If that has a NewClient function, the Locker calls it for each server, takes the address,
+// dialer and login from the result, and closes it. Rings and types that wrap a client, such as an
 // AutoPipeliner, are refused.
 func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option) (*redlock.Locker, error) {
 	nodes := make([]pool.Config, len(clients))
@@ -66,7 +67,7 @@ func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 		if c == nil {
 			return pool.Config{}, fmt.Errorf("nil client")
 		}
-		node := config(c.Options(), number)
+		node := config(c.Options(), c.Options().Addr, number)
 		node.Moved = follow(c)
 		return node, nil
 	case *redis.ClusterClient:
@@ -78,10 +79,11 @@ func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 	}
 }
 
-func config(o *redis.Options, number int) pool.Config {
+// config returns the node that the program knows as addr.
+func config(o *redis.Options, addr string, number int) pool.Config {
 	node := pool.Config{MaxLifetime: o.ConnMaxLifetime}
 	setCredentials(&node, o)
-	u := address(o, number)
+	u := address(o, addr, number)
 	if o.Password != "" && node.Credentials == nil {
 		u.User = url.UserPassword(o.Username, o.Password)
 	}
@@ -118,12 +120,12 @@ func dialer(o *redis.Options, own string) pool.DialFunc {
 }
 
 // address returns the address of a client, without credentials.
-func address(o *redis.Options, number int) *url.URL {
-	u := &url.URL{Scheme: "redis", Host: withHost(o.Addr), Path: "/" + strconv.Itoa(o.DB)}
+func address(o *redis.Options, addr string, number int) *url.URL {
+	u := &url.URL{Scheme: "redis", Host: withHost(addr), Path: "/" + strconv.Itoa(o.DB)}
 	switch {
-	case o.Network == "unix":
-		u = &url.URL{Scheme: "unix", Path: o.Addr, RawQuery: "db=" + strconv.Itoa(o.DB)}
-	case o.Addr == failoverAddr:
+	case o.Network == "unix" && addr == o.Addr:
+		u = &url.URL{Scheme: "unix", Path: addr, RawQuery: "db=" + strconv.Itoa(o.DB)}
+	case addr == failoverAddr:
 		u.Host = fmt.Sprintf("master-%d:6379", number)
 	}
 	return u

@@ -1,4 +1,4 @@
-// Package compat is all that adapters/redsync needs beyond the exported API. That module has its own
+// Package compat is all that the adapters need beyond the exported API. These modules have their own
 // versions, so this package must stay compatible as if it were exported.
 package compat
 
@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -28,6 +30,15 @@ func WithEvenNodes() redlock.Option {
 // retries where a node does not reply, unless r has a DrawToken. It does nothing after Close.
 func Discard(l *redlock.Locker, name, token string, ttl time.Duration, r Rules) {
 	node.SetOf(l).Locks.Discard(name, token, ttl, r)
+}
+
+// Access is how to dial a server and log in there.
+type Access = guide.Access
+
+// SetAccess makes a node ask access for each server that it connects to, in place of the dialer and
+// the login in its configuration. Calls may be concurrent.
+func SetAccess(node *pool.Config, access func(endpoint string) Access) {
+	guide.Of(node).Access = access
 }
 
 // Secret is a text that no printer shows.
