@@ -163,7 +163,7 @@ bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
 # The latest release, and its modules that programs import.
-RELEASED       := 866e4ad4b258f7e880a7f66dd54a448ed8c325a7
+RELEASED       := 0fb7863b93df210362528f33a9ed8ff8738a4232
 PUBLIC_MODULES := . adapters/goredis adapters/prometheus adapters/redsync
 
 .PHONY: api

@@ -10,15 +10,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/slots"
 )
 
 // versions are those that the current code must share nodes with. Each release adds one.
 var versions = []struct {
-	commit string
-	queues bool // whether its waiters queue on the nodes
+	commit  string
+	queues  bool // whether its waiters queue on the nodes
+	sharing bool // whether it has readers, queues for permits, the failover guard and Redis Cluster
 }{
 	{commit: "f915caf10f231a0a4e61f1529c505b7c54ea014d"},
 	{commit: "866e4ad4b258f7e880a7f66dd54a448ed8c325a7", queues: true},
+	{commit: "0fb7863b93df210362528f33a9ed8ff8738a4232", queues: true, sharing: true},
 }
 
 func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
@@ -27,63 +30,104 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 	if kind == nodes.Embedded {
 		unavailable(t, "real nodes need redis-server or Docker")
 	}
-	current, c := buildPeer(t, repository), nodes.Start(t, 3)
+	current, c := buildPeer(t, repository, true), nodes.Start(t, 3)
+	var quorum []server
+	for _, node := range c.Nodes() {
+		quorum = append(quorum, node)
+	}
 	for _, v := range versions {
 		t.Run(v.commit[:7], func(t *testing.T) {
-			earlier := buildPeer(t, checkout(t, v.commit))
-			upgrade := rollout{c, earlier, current}
+			t.Parallel()
+			earlier := buildPeer(t, checkout(t, v.commit), v.sharing)
+			upgrade := rollout{addrs: c.Addrs(), servers: quorum, from: earlier, to: current}
 			t.Run("readers and an earlier writer exclude each other", upgrade.testReaders)
 			if v.queues {
 				t.Run("readers and an earlier writer wake each other", upgrade.testReadersWaiting)
 			}
-			for direction, r := range map[string]rollout{"upgrade": upgrade, "rollback": {c, current, earlier}} {
-				t.Run(direction, func(t *testing.T) {
-					t.Run("a holder excludes the other version", r.testExclusion)
-					t.Run("the other version resumes a lock", r.testResume)
-					t.Run("fencing numbers grow across versions", r.testFencing)
-					if v.queues {
-						t.Run("waiters share a queue and are woken", r.testQueue)
-					}
-				})
+			upgrade.inBothDirections(t, func(t *testing.T, r rollout) {
+				t.Run("a holder excludes the other version", r.testExclusion)
+				t.Run("the other version resumes a lock", r.testResume)
+				t.Run("fencing numbers grow across versions", r.testFencing)
+				if v.queues {
+					t.Run("waiters share a queue and are woken", r.testQueue)
+				}
+				if v.sharing {
+					r.testSharing(t)
+					t.Run("guards share a marker and a pause", r.testGuard)
+				}
+			})
+			if v.sharing {
+				t.Run("cluster", upgrade.testCluster)
 			}
 		})
 	}
 }
 
+// A server is a Redis that a test looks into.
+type server interface {
+	Do(command string, args ...any) (any, error)
+}
+
 // A rollout replaces the program from with the program to. Its tests share the nodes, so each uses
 // its own name as the name of the lock.
 type rollout struct {
-	nodes    *nodes.Cluster
+	addrs    []string // of the nodes
+	servers  []server // of all nodes, which are the masters if the only node is a Redis Cluster
+	slotted  bool     // whether the only node is a Redis Cluster
 	from, to string
+}
+
+func (r rollout) inBothDirections(t *testing.T, test func(t *testing.T, r rollout)) {
+	t.Helper()
+	rollback := r
+	rollback.from, rollback.to = r.to, r.from
+	t.Run("upgrade", func(t *testing.T) { test(t, r) })
+	t.Run("rollback", func(t *testing.T) { test(t, rollback) })
 }
 
 func (r rollout) start(t *testing.T) (from, to *peer) {
 	t.Helper()
-	return startPeer(t, r.from, r.nodes), startPeer(t, r.to, r.nodes)
+	return startPeer(t, r.from, r.addrs), startPeer(t, r.to, r.addrs)
 }
 
-// awaitKey waits until exactly n nodes have the test's lock key. Operations return at a quorum,
-// before the last node has executed them.
-func (r rollout) awaitKey(t *testing.T, n int) {
+// sideKey returns the key of a kind, such as "queue", that a name without braces has had since that
+// kind was released.
+func (r rollout) sideKey(kind, name string) string {
+	key := "redlock:" + kind + ":" + name
+	if slot := slots.Of(name); r.slotted && slots.Of(key) != slot {
+		key += slots.Tag(slot)
+	}
+	return key
+}
+
+// awaitCount waits until exactly n servers reply to a command with the integer want. Operations
+// return at a quorum, before the last node has executed them.
+func (r rollout) awaitCount(t *testing.T, n, want int, command string, args ...any) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		found := 0
-		for _, node := range r.nodes.Nodes() {
-			if slices.Contains(node.Keys(), t.Name()) {
+		for _, s := range r.servers {
+			if got, err := redis.Int(s.Do(command, args...)); err == nil && got == want {
 				found++
 			}
 		}
 		return found == n
-	}, patience, 5*time.Millisecond, "the key is not on %d nodes", n)
+	}, patience, 5*time.Millisecond, "%s %v is not %d on %d servers", command, args, want, n)
 }
 
-// awaitQueue waits for a queue of n waiters, and returns when each arrived, in microseconds. Their
-// names would not identify them: a name changes with each subscription.
-func (r rollout) awaitQueue(t *testing.T, n int) (arrivals []int64) {
+// awaitKey waits until exactly n nodes have the test's lock key.
+func (r rollout) awaitKey(t *testing.T, n int) {
+	t.Helper()
+	r.awaitCount(t, n, 1, "EXISTS", t.Name())
+}
+
+// awaitQueue waits until n waiters queue for a name, and returns when each arrived, in microseconds.
+// Their names would not identify them: a name changes with each subscription.
+func (r rollout) awaitQueue(t *testing.T, name string, n int) (arrivals []int64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		return slices.ContainsFunc(r.nodes.Nodes(), func(node *nodes.Node) bool {
-			waiters, err := redis.Int64Map(node.Do("ZRANGE", "redlock:queue:"+t.Name(), 0, -1, "WITHSCORES"))
+		return slices.ContainsFunc(r.servers, func(s server) bool {
+			waiters, err := redis.Int64Map(s.Do("ZRANGE", r.sideKey("queue", name), 0, -1, "WITHSCORES"))
 			arrivals = slices.Sorted(maps.Values(waiters))
 			return err == nil && len(waiters) == n
 		})
@@ -94,9 +138,7 @@ func (r rollout) awaitQueue(t *testing.T, n int) (arrivals []int64) {
 func (r rollout) testExclusion(t *testing.T) {
 	holder, contender := r.start(t)
 	holder.must("try", t.Name())
-	contender.send("try", t.Name())
-	refusal := contender.receive()
-	require.True(t, refusal.Taken, "%+v", refusal)
+	contender.refused("try", t.Name())
 
 	holder.must("renew", t.Name())
 	holder.must("release", t.Name())
@@ -107,7 +149,7 @@ func (r rollout) testExclusion(t *testing.T) {
 func (r rollout) testResume(t *testing.T) {
 	holder, successor := r.start(t)
 	token := holder.must("try", t.Name()).Token
-	r.awaitKey(t, r.nodes.Len())
+	r.awaitKey(t, len(r.addrs))
 	holder.kill()
 
 	successor.must("resume", t.Name(), token)
@@ -120,10 +162,13 @@ func (r rollout) testFencing(t *testing.T) {
 	// Numbers also grow with the clock. With counters far ahead of it, a number can only grow if
 	// each version reads what the other wrote.
 	last := uint64(1 << 52)
-	for _, node := range r.nodes.Nodes() {
-		_, err := node.Do("SET", "redlock:fence:"+t.Name(), last)
-		require.NoError(t, err)
+	counters := 0
+	for _, s := range r.servers {
+		if _, err := s.Do("SET", r.sideKey("fence", t.Name()), last); err == nil { // Other shards redirect.
+			counters++
+		}
 	}
+	require.Equal(t, len(r.addrs), counters)
 	from, to := r.start(t)
 	for _, p := range []*peer{from, to, from} {
 		number := p.must("fence", t.Name()).Fence
@@ -139,28 +184,23 @@ func (r rollout) connect(t *testing.T, p *peer, label string) {
 	t.Helper()
 	name := t.Name() + "/" + label
 	p.must("try", name)
-	for _, node := range r.nodes.Nodes() {
-		require.Eventually(t, func() bool {
-			held, _ := redis.Bool(node.Do("EXISTS", name))
-			return held
-		}, patience, 5*time.Millisecond)
-	}
+	r.awaitCount(t, len(r.addrs), 1, "EXISTS", name)
 }
 
 func (r rollout) testQueue(t *testing.T) {
 	holder, first := r.start(t)
 	holder.must("try", t.Name())
-	r.awaitKey(t, r.nodes.Len())
+	r.awaitKey(t, len(r.addrs))
 
 	r.connect(t, first, "first")
 	first.send("wait", t.Name())
-	head := r.awaitQueue(t, 1)[0]
+	head := r.awaitQueue(t, t.Name(), 1)[0]
 	const gap = 2 * time.Second
 	time.Sleep(gap) // The order is only as exact as the delays of the joins.
-	second := startPeer(t, r.from, r.nodes)
+	second := startPeer(t, r.from, r.addrs)
 	r.connect(t, second, "second")
 	second.send("wait", t.Name())
-	arrivals := r.awaitQueue(t, 2)
+	arrivals := r.awaitQueue(t, t.Name(), 2)
 	require.Greater(t, arrivals[1], head+gap.Microseconds()/2)
 	require.InDelta(t, head, arrivals[0], float64(gap.Microseconds()/2), "the later waiter went to the head of the queue")
 

@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/redquorum/go-redlock/integration/nodes"
 )
 
 const (
@@ -59,13 +57,18 @@ func checkout(t *testing.T, commit string) string {
 	return dir
 }
 
-// buildPeer builds testdata/peer.go with the version of the library that is in dir.
-func buildPeer(t *testing.T, dir string) (program string) {
+// buildPeer builds testdata/peer.go with the version of the library that is in dir. With sharing,
+// it adds testdata/sharing.go.
+func buildPeer(t *testing.T, dir string, sharing bool) (program string) {
 	t.Helper()
-	source, err := filepath.Abs("testdata/peer.go")
+	testdata, err := filepath.Abs("testdata")
 	require.NoError(t, err)
 	program = filepath.Join(t.TempDir(), "peer")
-	run(t, dir, "go", "build", "-o", program, source)
+	args := []string{"build", "-o", program, filepath.Join(testdata, "peer.go")}
+	if sharing {
+		args = append(args, filepath.Join(testdata, "sharing.go"))
+	}
+	run(t, dir, "go", args...)
 	return program
 }
 
@@ -82,12 +85,14 @@ type reply struct {
 	Token string
 	Fence uint64
 	Taken bool
+	Pause time.Duration
 	Error string
 }
 
-func startPeer(t *testing.T, program string, c *nodes.Cluster) *peer {
+func startPeer(t *testing.T, program string, addrs []string, env ...string) *peer {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, c.Addrs()...)
+	cmd := exec.CommandContext(t.Context(), program, addrs...)
+	cmd.Env = append(cmd.Environ(), env...)
 	cmd.Stderr = t.Output()
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
@@ -127,4 +132,12 @@ func (p *peer) must(request ...string) reply {
 	r := p.receive()
 	require.Empty(p.t, r.Error, "%v", request)
 	return r
+}
+
+// refused sends a request, and fails the test unless the lock is taken.
+func (p *peer) refused(request ...string) {
+	p.t.Helper()
+	p.send(request...)
+	r := p.receive()
+	require.True(p.t, r.Taken, "%v: %+v", request, r)
 }

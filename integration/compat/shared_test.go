@@ -2,9 +2,11 @@ package compat_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
@@ -14,10 +16,10 @@ import (
 
 var shared = redlock.WithShared(true)
 
-// locker has the options of a peer. Readers run in this process, because a peer must compile without them.
+// locker has the options of a peer, and runs the current code in this process.
 func (r rollout) locker(t *testing.T) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New(r.nodes.Addrs(), redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
+	l, err := redlock.New(r.addrs, redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
 		redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, l.Close()) })
@@ -28,16 +30,14 @@ func (r rollout) read(t *testing.T, l *redlock.Locker) *redlock.Lock {
 	t.Helper()
 	k, err := l.TryAcquire(t.Context(), t.Name(), shared)
 	require.NoError(t, err)
-	r.awaitKey(t, r.nodes.Len())
+	r.awaitKey(t, len(r.addrs))
 	return k
 }
 
 func (r rollout) testReaders(t *testing.T) {
-	l, writer := r.locker(t), startPeer(t, r.from, r.nodes)
+	l, writer := r.locker(t), startPeer(t, r.from, r.addrs)
 	for _, reader := range []*redlock.Lock{r.read(t, l), r.read(t, l)} {
-		writer.send("try", t.Name())
-		refusal := writer.receive()
-		require.True(t, refusal.Taken, "%+v", refusal)
+		writer.refused("try", t.Name())
 		require.NoError(t, reader.Release(t.Context()))
 	}
 	r.awaitKey(t, 0)
@@ -48,11 +48,11 @@ func (r rollout) testReaders(t *testing.T) {
 }
 
 func (r rollout) testReadersWaiting(t *testing.T) {
-	l, writer := r.locker(t), startPeer(t, r.from, r.nodes)
+	l, writer := r.locker(t), startPeer(t, r.from, r.addrs)
 	reader := r.read(t, l)
 	r.connect(t, writer, "writer")
 	writer.send("wait", t.Name())
-	r.awaitQueue(t, 1)
+	r.awaitQueue(t, t.Name(), 1)
 	require.NoError(t, reader.Release(t.Context()))
 	require.Empty(t, writer.receive().Error)
 
@@ -66,7 +66,82 @@ func (r rollout) testReadersWaiting(t *testing.T) {
 			return err
 		})
 	}
-	r.awaitQueue(t, 2)
+	r.awaitQueue(t, t.Name(), 2)
 	writer.must("release", t.Name())
 	require.NoError(t, readers.Wait())
+}
+
+// testSharing runs the tests in which both versions have readers and permits.
+func (r rollout) testSharing(t *testing.T) {
+	t.Run("readers of both versions are on one list", r.testOneList)
+	t.Run("a waiting writer bars readers of the other version", r.testBar)
+	t.Run("a semaphore counts and queues both versions", r.testPermits)
+}
+
+// awaitReader waits until so many nodes have a token on a list of readers.
+func (r rollout) awaitReader(t *testing.T, n int, list, token string) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		found := 0
+		for _, s := range r.servers {
+			if _, err := redis.Float64(s.Do("ZSCORE", list, token)); err == nil {
+				found++
+			}
+		}
+		return found == n
+	}, patience, 5*time.Millisecond, "the reader is not in %s on %d nodes", list, n)
+}
+
+func (r rollout) testOneList(t *testing.T) {
+	first, second := r.start(t)
+	list := r.sideKey("readers", t.Name())
+	for _, reader := range []*peer{first, second} {
+		r.awaitReader(t, len(r.addrs), list, reader.must("read", t.Name()).Token)
+	}
+	first.must("release", t.Name())
+	first.refused("try", t.Name())
+	second.must("renew", t.Name())
+
+	// On different lists, the last reader would have to leave the key for those it cannot see.
+	second.must("release", t.Name())
+	r.awaitKey(t, 0)
+	first.must("try", t.Name())
+	second.refused("read", t.Name())
+}
+
+func (r rollout) testBar(t *testing.T) {
+	reader, writer := r.start(t)
+	reader.must("read", t.Name())
+	r.awaitKey(t, len(r.addrs))
+	r.connect(t, writer, "writer")
+	writer.send("wait", t.Name())
+	r.awaitQueue(t, t.Name(), 1)
+	late := startPeer(t, r.from, r.addrs)
+	r.connect(t, late, "late")
+	r.awaitCount(t, len(r.addrs), 1, "EXISTS", r.sideKey("writers", t.Name()))
+	late.refused("read", t.Name())
+
+	reader.must("release", t.Name())
+	require.Empty(t, writer.receive().Error)
+}
+
+func (r rollout) testPermits(t *testing.T) {
+	from, to := r.start(t)
+	from.must("permit", t.Name())
+	to.must("permit", t.Name())
+	leaving, waiter := r.start(t)
+	for i, p := range []*peer{waiter, leaving} {
+		r.connect(t, p, fmt.Sprint("waiter", i))
+		p.refused("try-permit", t.Name())
+	}
+	for i, p := range []*peer{waiter, leaving} {
+		p.send("permit", t.Name())
+		r.awaitQueue(t, t.Name()+"/1..2", i+1)
+	}
+
+	// The queue is only a hint, so an attempt of the second waiter that is in flight could win.
+	leaving.kill()
+	from.must("return", t.Name())
+	require.Empty(t, waiter.receive().Error)
+	from.refused("try-permit", t.Name())
 }

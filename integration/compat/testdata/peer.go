@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log"
 	"os"
 	"strings"
@@ -20,13 +19,21 @@ type reply struct {
 	Token string
 	Fence uint64
 	Taken bool
+	Pause time.Duration
 	Error string
 }
 
+// What not every version can do is added by sharing.go, which is built only with those that can.
+var (
+	options []redlock.Option
+	verbs   = map[string]func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error){}
+	pauseOf = func(error) time.Duration { return 0 }
+)
+
 func main() {
 	// No key expires and no waiter polls while a test waits, so only a wake-up ends a wait.
-	locker, err := redlock.New(os.Args[1:], redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
-		redlock.WithNodeTimeout(20*time.Second))
+	locker, err := redlock.New(os.Args[1:], append(options, redlock.WithTTL(time.Hour),
+		redlock.WithRetryDelay(time.Hour, time.Hour), redlock.WithNodeTimeout(20*time.Second))...)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -52,12 +59,15 @@ func main() {
 		case "release":
 			err = held[name].Release(ctx)
 		default:
-			err = fmt.Errorf("unknown verb %q", verb)
+			if verbs[verb] == nil {
+				log.Fatalf("unknown verb %q", verb)
+			}
+			lock, err = verbs[verb](ctx, locker, name)
 		}
 
 		var r reply
 		if err != nil {
-			r = reply{Taken: errors.Is(err, redlock.ErrTaken), Error: err.Error()}
+			r = reply{Taken: errors.Is(err, redlock.ErrTaken), Pause: pauseOf(err), Error: err.Error()}
 		} else if lock != nil {
 			held[name] = lock
 			r = reply{Token: lock.Token(), Fence: lock.FencingToken()}
