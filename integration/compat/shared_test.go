@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -74,6 +75,7 @@ func (r rollout) testReadersWaiting(t *testing.T) {
 // testSharing runs the tests in which both versions have readers and permits.
 func (r rollout) testSharing(t *testing.T) {
 	t.Run("readers of both versions are on one list", r.testOneList)
+	t.Run("readers of an ambiguous name keep a writer out", r.testEscapedList)
 	t.Run("a waiting writer bars readers of the other version", r.testBar)
 	t.Run("a semaphore counts and queues both versions", r.testPermits)
 }
@@ -107,6 +109,57 @@ func (r rollout) testOneList(t *testing.T) {
 	r.awaitKey(t, 0)
 	first.must("try", t.Name())
 	second.refused("read", t.Name())
+}
+
+// testEscapedList uses a name whose readers the versions keep on different lists. It plays every
+// order in which two readers of one version and one of the other can leave, with and without
+// renewals, since each script rewrites the marker that tells the other version about them.
+func (r rollout) testEscapedList(t *testing.T) {
+	from, to := r.start(t)
+	readers := []*peer{from, to, startPeer(t, r.from, r.addrs)}
+	writers := []*peer{startPeer(t, r.from, r.addrs), startPeer(t, r.to, r.addrs)}
+	ambiguous := func(stem string) string { return stem + slots.Tag(slots.Of(stem)) }
+	for _, renewing := range []bool{false, true} {
+		for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
+			name := ambiguous(fmt.Sprintf("%s/%d%d/%t", t.Name(), order[0], order[1], renewing))
+			for _, reader := range readers {
+				reader.must("read", name)
+			}
+			for ; len(order) > 1; order = order[1:] {
+				readers[order[0]].must("release", name)
+				for _, writer := range writers {
+					writer.refused("try", name)
+				}
+				if renewing {
+					readers[order[1]].must("renew", name)
+				}
+			}
+			readers[order[0]].must("renew", name)
+		}
+	}
+
+	// A brief reader of one version must not cut the key down to its own TTL, or keep it for longer
+	// than the other's.
+	name := ambiguous(t.Name() + "/brief")
+	from.must("read", name)
+	r.awaitCount(t, len(r.addrs), 1, "EXISTS", name)
+	to.must("read-briefly", name)
+	to.must("release", name)
+	for _, s := range r.servers {
+		if left, err := redis.Int64(s.Do("PTTL", name)); err == nil { // Other shards redirect.
+			require.InDelta(t, time.Hour.Minutes(), (time.Duration(left) * time.Millisecond).Minutes(), 5)
+		}
+	}
+	writers[1].refused("try", name)
+
+	// Without readers of the other version, the last release frees the key.
+	name = ambiguous(t.Name() + "/alone")
+	from.must("read", name)
+	r.awaitCount(t, len(r.addrs), 1, "EXISTS", name)
+	from.must("release", name)
+	r.awaitCount(t, 0, 1, "EXISTS", name)
+	to.must("try", name)
+	from.refused("read", name)
 }
 
 func (r rollout) testBar(t *testing.T) {

@@ -9,6 +9,9 @@ import (
 
 // This file is the only place that derives key names. A lock's key is its prefix and name. Its side
 // keys are a prefix of their own and the lock's key, and a script declares them behind the lock keys.
+//
+// A side key belongs to one lock or semaphore. This file adds to names, and every result is also a
+// valid name. So a key that looks like such a result has its side keys escaped; see [sideKey].
 
 // Reserved is the prefix of the library's own keys and channels. No lock has it.
 const Reserved = "redlock:"
@@ -28,43 +31,116 @@ const (
 // Permit returns the name or key of a permit, given that of its semaphore. Numbers begin with 1.
 func Permit(semaphore string, number int) string { return semaphore + "/" + strconv.Itoa(number) }
 
+const sizeSeparator = "/1.."
+
 // SemaphoreKey returns the key whose side keys are a semaphore's queue and claims. It is never set.
 // Each size has its own, so that every waiter in a queue can use every permit that is offered.
-func SemaphoreKey(semaphore string, size int) string { return semaphore + "/1.." + strconv.Itoa(size) }
+func SemaphoreKey(semaphore string, size int) string {
+	return semaphore + sizeSeparator + strconv.Itoa(size)
+}
+
+// An owner is the kind of thing that has side keys.
+type owner string
+
+const (
+	ofLock      owner = "lock"
+	ofSemaphore owner = "semaphore"
+)
+
+// escapeMark is in every side key that was escaped, and in no other except fencing counters.
+const escapeMark = "~" + Reserved
+
+// sideKey returns the side key with a prefix, before [inSlot] has seen it. Counters are never
+// escaped, because sharing one is harmless and renaming it would lose its number.
+//
+// The escape goes to the end, so that the same ACL patterns match, and has no braces, so that a
+// hash tag stays in effect. It says what the owner is and how long its key is, which tells a tag
+// that the key begins with from one that inSlot has put there. It applies on every server, because
+// a client learns that it is on a cluster only when a script is refused, and these would not be.
+func sideKey(prefix string, of owner, key string) string {
+	if prefix == counterPrefix || !ambiguous(prefix, of, key) {
+		return prefix + key
+	}
+	return prefix + key + escapeMark + string(of) + ":" + strconv.Itoa(len(key))
+}
+
+// ambiguous reports whether prefix+key looks like a side key that is derived for another owner.
+// There is one clause for each way in which this file adds to a name. A new way needs a new clause.
+func ambiguous(prefix string, of owner, key string) bool {
+	return strings.Contains(key, escapeMark) ||
+		isMovedIntoSlot(prefix, key) ||
+		of == ofLock && (prefix == queuePrefix || prefix == calledPrefix) && isSemaphoreKey(key)
+}
+
+// isMovedIntoSlot reports whether prefix+key is what [inSlot] makes of the key without its tag.
+func isMovedIntoSlot(prefix, key string) bool {
+	before, rest, _ := strings.Cut(key, "{")
+	_, after, tagged := strings.Cut(rest, "}")
+	if !tagged || (before == "") == (after == "") { // Tags are added at one end of a key.
+		return false
+	}
+	other := before + after
+	return slots.Of(other) == slots.Of(key) && moveIntoSlot(prefix, other, slots.Of(key)) == prefix+key
+}
+
+// isSemaphoreKey reports whether [SemaphoreKey] returns the key for some size. It ignores the limit
+// on permits, so that raising the limit renames nothing.
+func isSemaphoreKey(key string) bool {
+	stem := strings.TrimRight(key, "0123456789")
+	return stem != key && key[len(stem)] != '0' && strings.HasSuffix(stem, sizeSeparator)
+}
+
+// ReadersKey returns the key of a lock's list of readers, on a server without slots.
+func ReadersKey(key string) string { return sideKey(readersPrefix, ofLock, key) }
 
 // withSideKeys returns the lock keys, and then their side keys for one prefix after the other.
 func withSideKeys(keys []string, prefixes ...string) []string {
 	all := append(make([]string, 0, len(keys)*(1+len(prefixes))), keys...)
 	for _, prefix := range prefixes {
 		for _, key := range keys {
-			all = append(all, prefix+key)
+			all = append(all, sideKey(prefix, ofLock, key))
 		}
 	}
 	return all
+}
+
+// semaphoreKeys returns a [SemaphoreKey], and then its queue and its claims.
+func semaphoreKeys(key string) []string {
+	return []string{key, sideKey(queuePrefix, ofSemaphore, key), sideKey(calledPrefix, ofSemaphore, key)}
 }
 
 // appendQueueKeys appends to the arguments of a script the queues of the keys, and then their claims.
 func appendQueueKeys(args, keys []any) []any {
 	for _, prefix := range [...]string{queuePrefix, calledPrefix} {
 		for _, key := range keys {
-			args = append(args, prefix+key.(string))
+			args = append(args, sideKey(prefix, ofLock, key.(string)))
 		}
 	}
 	return args
 }
 
-// inSlot returns the name that a side key has on a server that keeps a script within one slot. The
-// tag goes to the end if it can, so that the same ACL patterns match. Other keys keep their names.
+// inSlot returns the name that a side key has on a server that keeps a script within one slot.
+// Other keys keep their names.
 func inSlot(key string) string {
-	kind, lock, found := strings.Cut(strings.TrimPrefix(key, Reserved), ":")
+	kind, stem, found := strings.Cut(strings.TrimPrefix(key, Reserved), ":")
 	if !found || !strings.HasPrefix(key, Reserved) || strings.HasPrefix(key, guardPrefix) {
 		return key
 	}
-	switch slot := slots.Of(lock); {
+	prefix, lock := key[:len(Reserved)+len(kind)+1], stem
+	if at := strings.LastIndex(stem, escapeMark); at >= 0 && prefix != counterPrefix {
+		lock = stem[:at]
+	}
+	return moveIntoSlot(prefix, stem, slots.Of(lock))
+}
+
+// moveIntoSlot returns prefix+stem, with a hash tag if it needs one to be in the slot. The tag goes
+// to the end if it can, so that the same ACL patterns match.
+func moveIntoSlot(prefix, stem string, slot int) string {
+	switch key := prefix + stem; {
 	case slots.Of(key) == slot:
 		return key
-	case strings.Contains(lock, "{"): // this brace would hide a tag behind it
-		return Reserved + kind + ":" + slots.Tag(slot) + lock
+	case strings.Contains(stem, "{"): // This brace would hide a tag behind it.
+		return prefix + slots.Tag(slot) + stem
 	default:
 		return key + slots.Tag(slot)
 	}

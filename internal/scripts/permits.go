@@ -54,7 +54,7 @@ func OfferPermits(key, waiter string, free []int) *Call {
 func ReturnPermit(key string, permit int) *Call { return semaphoreCall(key, "return", "", permit) }
 
 func semaphoreCall(key string, args ...any) *Call {
-	return newCall(permits, withSideKeys([]string{key}, queuePrefix, calledPrefix), args...)
+	return newCall(permits, semaphoreKeys(key), args...)
 }
 
 // Dispatched is the reply of a semaphore's queue.

@@ -58,6 +58,13 @@ var (
 // Comments and indentation stay here: each connection loads the scripts.
 var layout = regexp.MustCompile(`(?m)^ *(--.*)?\n|^ +| -- .*`)
 
+// constants are the strings that the Lua shares with this package.
+var constants = strings.NewReplacer(
+	"SHARED_MARKER", "'"+SharedMarker+"'",
+	"APART_MARKER", "'"+apartMarker+"'",
+	"ESCAPE_MARK", "'"+escapeMark+"'",
+)
+
 // load makes a script of one or more files. The last one has its name.
 func load(names ...string) *Script {
 	s := &Script{Index: len(all)}
@@ -68,7 +75,7 @@ func load(names ...string) *Script {
 		}
 		s.Name, s.Source = name, s.Source+layout.ReplaceAllString(string(source), "")
 	}
-	s.Source = strings.ReplaceAll(s.Source, "SHARED_MARKER", "'"+SharedMarker+"'")
+	s.Source = constants.Replace(s.Source)
 	all = append(all, s)
 	return s
 }

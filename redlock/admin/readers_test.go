@@ -142,3 +142,29 @@ func TestReadersThatCannotBeNamedAreNotBroken(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, left)
 }
+
+func TestInspectAndBreakFindTheReadersOfANameWithEscapedSideKeys(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const name = "doc{8056}"
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		inspect := func() *admin.Status {
+			s, err := l.Inspect(t.Context(), name)
+			require.NoError(t, err)
+			return s
+		}
+		k := acquired(t, l, name, redlock.WithShared(true), redlock.WithOwner("ann"), redlock.WithTTL(time.Hour))
+		require.Contains(t, c.Node(0).Keys(), "redlock:readers:doc{8056}~redlock:lock:9")
+		s := inspect()
+		assert.True(t, s.Shared && !s.ReadersIncomplete)
+		require.Len(t, s.Readers, 1)
+		assert.Equal(t, "ann", s.Readers[0].Owner)
+
+		c.Node(0).Set(name, scripts.SharedMarker, time.Hour) // A reader of an earlier version does this.
+		s = inspect()
+		assert.True(t, s.ReadersIncomplete)
+		require.NoError(t, l.Break(t.Context(), s))
+		assert.Empty(t, c.Node(0).Keys())
+		requireOutcome(t, k.Renew(t.Context()), redlock.ErrLost)
+	})
+}

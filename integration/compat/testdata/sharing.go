@@ -25,6 +25,9 @@ func init() {
 	verbs["read"] = func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error) {
 		return locker.TryAcquire(ctx, name, redlock.WithShared(true))
 	}
+	verbs["read-briefly"] = func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error) {
+		return locker.TryAcquire(ctx, name, redlock.WithShared(true), redlock.WithTTL(5*time.Minute))
+	}
 	verbs["permit"] = func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error) {
 		return permit(ctx, locker, name)
 	}

@@ -21,7 +21,8 @@ if ARGV[1] then
   if left <= 0 or last == 0 then return {0, 1, 0, {}} end
   local now = last - left
   local star = tonumber(redis.call('ZSCORE', set, '*') or now - 1) >= now and 1 or 0
-  return {redis.call('ZCOUNT', set, now, last - 1) - star, string.find(value, ' ') and 1 or star, now,
+  local marker = string.find(set, ESCAPE_MARK, 1, true) and APART_MARKER or SHARED_MARKER
+  return {redis.call('ZCOUNT', set, now, last - 1) - star, value ~= marker and 1 or star, now,
     redis.call('ZRANGEBYSCORE', set, now, last - 1, 'WITHSCORES', 'LIMIT', 0, tonumber(ARGV[1]))}
 end
 

@@ -22,7 +22,8 @@ if writer ~= '' then
     redis.call('ZADD', writers, now + ttl, writer)
     redis.call('PEXPIRE', writers, ttl)
   end
-  if ttl > 0 or redis.call('GET', KEYS[1]) ~= SHARED_MARKER then return 0 end
+  local holder = ttl <= 0 and redis.call('GET', KEYS[1])
+  if holder ~= SHARED_MARKER and holder ~= APART_MARKER then return 0 end
 end
 if not queue then return 0 end
 

@@ -25,7 +25,7 @@ func (s *Store) Holders(key string) map[string]time.Duration {
 		return nil
 	}
 	holders := make(map[string]time.Duration)
-	if set, _ := s.find("redlock:readers:" + key); scripts.IsShared(value) {
+	if set, _ := s.find(scripts.ReadersKey(key)); scripts.IsShared(value) {
 		for token, score := range set.scores {
 			early := float64(set.scores[endOfSet]-score) * float64(time.Millisecond) / s.rate
 			if left := time.Until(set.ends) - time.Duration(early); left > 0 && token != endOfSet {
@@ -97,11 +97,17 @@ func (s *Store) withReaders(script func(r *readers, keys, args []string) any, ke
 		return wrongType
 	}
 	r := &readers{Store: s, key: keys[0], token: args[0], held: held, shared: scripts.IsShared(e.value)}
-	if ttl, ok := strings.CutPrefix(e.value, scripts.SharedMarker+" "); ok {
-		r.promised = integer(ttl)
+	if r.shared && e.value != scripts.SharedMarker {
+		r.promised = integer(e.value[strings.LastIndex(e.value, " ")+1:])
 	}
 	if len(keys) > 1 {
 		r.set = keys[1]
+	}
+	if marker := scripts.MarkerOf(r.set); marker != scripts.SharedMarker {
+		r.promised = 0
+		if e.value != marker {
+			r.promised = math.MaxInt64
+		}
 	}
 	if r.shared && r.set != "" {
 		if left := s.left(r.set); left > 0 {
@@ -122,7 +128,7 @@ func (s *Store) withReaders(script func(r *readers, keys, args []string) any, ke
 }
 
 func (r *readers) mark(suffix string, ms int64) {
-	r.Set(r.key, scripts.SharedMarker+suffix, time.Duration(ms)*time.Millisecond)
+	r.Set(r.key, scripts.MarkerOf(r.set)+suffix, time.Duration(ms)*time.Millisecond)
 }
 
 func (r *readers) remaining(member string) int64 {
@@ -247,7 +253,7 @@ func (s *Store) turns(keys, args []string) any {
 		switch e, _ := s.find(key); {
 		case ttl == 0 && e.list:
 			return wrongType
-		case ttl > 0, e.value != scripts.SharedMarker, len(keys) == 2:
+		case ttl > 0, e.value != scripts.SharedMarker && e.value != scripts.MarkerOf(scripts.ReadersKey(key)), len(keys) == 2:
 			return int64(0)
 		}
 	}

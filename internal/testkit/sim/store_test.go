@@ -78,7 +78,7 @@ func newPair(t *testing.T, random *rand.Rand) *pair {
 }
 
 var (
-	someKeys   = []string{"a", "b", "c", "d"}
+	someKeys   = []string{"a", "b", "c/1..3", "doc{8056}"} // The last two have escaped side keys.
 	someTokens = []string{
 		"AAAAAAAAAAAAAAAAAAAAAA.me", "BBBBBBBBBBBBBBBBBBBBBB.you", "CCCCCCCCCCCCCCCCCCCCCC.",
 		"another library's", "a1b2c3d4e5f6a7b8c9d0e1f2a3b4c5d6", "x", "with some spaces in it.", "DDDDDDDDDDDDDDDDDDDDDD.a.b", "BBBBBBBBBBBBBBBBBBBBBB.",
@@ -223,7 +223,7 @@ func (p *pair) call() {
 func (p *pair) readers(key string) {
 	p.t.Helper()
 	r := p.random
-	sets := []string{"redlock:readers:" + key, "redlock:writers:" + key}
+	sets := []string{scripts.ReadersKey(key), scripts.Bar(key, "", 0).Args[2].(string)}
 	p.node.SetClock(0) // turns does not expect a time before 1970
 	p.store.SetClock(0)
 	for range 8 {
