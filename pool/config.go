@@ -82,5 +82,5 @@ type Config struct {
 	// must return at once, and must neither panic nor close the pool.
 	Monitor func(Change)
 
-	guided
+	guided //nolint:unused // guide.Of reaches it
 }

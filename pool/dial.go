@@ -37,6 +37,9 @@ func (p *Pool) open() (*link, error) {
 	if err = l.detectProxy(); err == nil {
 		err = p.greetCluster(ctx, l)
 	}
+	if err == nil {
+		err = p.greetRole(l)
+	}
 	if err == nil && p.config.FailoverGuard > 0 {
 		err = p.greetGuard(l)
 	}

@@ -71,6 +71,7 @@ func (l *link) handshake(guard bool) error {
 			return errSentinel
 		case i == infoReply:
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
+			l.configurable = strings.Contains(text, "config_file:") && strings.Contains(text, "role:")
 			l.replica.Store(strings.Contains(text, "role:slave"))
 		case err == nil && len(text) == hashSize:
 			l.hashes[needed[i].Index] = text

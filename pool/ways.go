@@ -18,7 +18,7 @@ import (
 )
 
 // guided gives Config a guide, which only this repository can set.
-type guided = guide.Holder
+type guided = guide.Holder //nolint:unused // guide.Of reaches it
 
 // arrival is how a connection has reached the server.
 type arrival struct {

@@ -60,13 +60,6 @@ func (l *link) hash(c *Call) any {
 	return l.hashes[c.Script.Script.Index]
 }
 
-// doubtsRole reports whether the server must check that it is a master before it executes c. A
-// replica with replica-read-only no would grant locks that its master never sees. The server checks
-// rather than we, so that its promotion takes effect at once. A cluster's replicas redirect instead.
-func (l *link) doubtsRole(c *Call) bool {
-	return c.Script.Effect != 0 && !l.cluster && l.replica.Load()
-}
-
 // write sends the calls that wait, until there are none or the window is full.
 //
 // It first lets others run. Under load most of them have a call for this node, and one system call sends them all.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,5 +43,31 @@ func TestAClientOfAClusterReachesEveryShard(t *testing.T) {
 				require.NoError(t, k.Release(t.Context()))
 			}
 		})
+	}
+}
+
+func TestNewClientGivesEachMemberItsAddressAndLogin(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(2, 0)
+	require.NoError(t, err)
+	for _, g := range c.Shards {
+		_, err := g.Master.Do("CONFIG", "SET", "requirepass", "for "+g.Master.Addr())
+		require.NoError(t, err)
+	}
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"Seed.example:1"}, NewClient: func(o *redis.Options) *redis.Client {
+		if o.Addr == "Seed.example:1" {
+			o.Addr = c.Addrs()[0]
+		}
+		o.Addr = strings.Replace(o.Addr, "seed.example", "127.0.0.1", 1)
+		o.Password = "for " + o.Addr
+		return redis.NewClient(o)
+	}})
+	defer client.Close()
+	l, err := goredis.New([]*redis.ClusterClient{client}, redlock.WithNodeTimeout(5*time.Second))
+	require.NoError(t, err)
+	defer l.Close()
+	for _, key := range []string{"a", "b"} { // one on each shard
+		_, err := l.TryAcquire(t.Context(), key)
+		require.NoError(t, err)
 	}
 }

@@ -1,11 +1,20 @@
 package node_test
 
 import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/port"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -41,4 +50,118 @@ func TestAClusterIsOneNode(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.ErrorContains(t, err, "the same Redis Cluster")
 	})
+}
+
+// onEachShard are names on the first and the second of two shards.
+var onEachShard = []string{"b", "a"}
+
+// requireLocksOn checks that the locks of l are on the masters of c.
+func requireLocksOn(t *testing.T, l *redlock.Locker, c *servers.Cluster) {
+	t.Helper()
+	for shard, name := range onEachShard {
+		require.NoError(t, l.Do(t.Context(), name, func(context.Context, *redlock.Lock) error {
+			require.EqualValues(t, 1, do(t, c.Shards[shard].Master, "EXISTS", name))
+			return nil
+		}, redlock.WithOutageTolerance(time.Minute)))
+	}
+}
+
+func startClusters(t *testing.T) (a, b *servers.Cluster) {
+	t.Helper()
+	lab := servers.For(t)
+	var wg sync.WaitGroup
+	var errA, errB error
+	wg.Go(func() { a, errA = lab.Cluster(2, 0) })
+	wg.Go(func() { b, errB = lab.Cluster(2, 0) })
+	wg.Wait()
+	require.NoError(t, errors.Join(errA, errB))
+	return a, b
+}
+
+// dialing returns a dialer that leads each address to where route says, or nowhere.
+func dialing(route func(host, port string) string) redlock.Option {
+	return redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		host, port, _ := net.SplitHostPort(addr)
+		if port = route(host, port); port == "" {
+			return nil, errors.New("no route to " + addr)
+		}
+		return new(net.Dialer).DialContext(ctx, network, "127.0.0.1:"+port)
+	})
+}
+
+func TestAClusterIsFoundBehindUntidyAddresses(t *testing.T) {
+	t.Parallel()
+	c, other := startClusters(t)
+	removed, err := servers.For(t).Server("cluster-enabled yes", "cluster-port "+strconv.Itoa(reservePort(t)))
+	require.NoError(t, err)
+	first, second := portOf(c.Shards[0].Master), portOf(c.Shards[1].Master)
+	members := strings.Join(c.Addrs(), ",")
+	var turn atomic.Int32
+
+	for name, test := range map[string]struct {
+		listed string
+		route  func(host, port string) string
+	}{
+		"the first is in another cluster": {listed: other.Addrs()[0] + "," + members},
+		"the first has been removed":      {listed: removed.Addr() + "," + members},
+		"it announces 127.0.0.1": {"far.example:" + first, func(host, port string) string {
+			return map[string]string{"far.example": port}[host]
+		}},
+		"its ports are mapped": {"nat.example:1,nat.example:2", func(host, port string) string {
+			return map[string]string{"nat.example1": first, "nat.example2": second}[host+port]
+		}},
+		"its name is a load balancer": {"any.example:1", func(host, port string) string {
+			return map[string]string{"any.example1": []string{first, second}[turn.Add(1)%2], "127.0.0.1" + port: port}[host+port]
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var opts []redlock.Option
+			if test.route != nil {
+				opts = append(opts, dialing(test.route))
+			}
+			requireLocksOn(t, locker(t, "redis+cluster://"+test.listed, opts...), c)
+		})
+	}
+}
+
+func reservePort(t *testing.T) int {
+	t.Helper()
+	number, err := port.Reserve("127.0.0.1")
+	require.NoError(t, err)
+	return number
+}
+
+func TestAClusterThatWasRebuiltBehindItsAddressIsFollowed(t *testing.T) {
+	t.Parallel()
+	old, rebuilt := startClusters(t)
+	front := proxy.Front(t, old.Addrs()[:1])[0]
+	l := locker(t, front.Addr())
+	requireLocksOn(t, l, old)
+
+	front.Retarget(rebuilt.Addrs()[0])
+	require.NoError(t, errors.Join(old.Shards[0].Master.Kill(), old.Shards[1].Master.Kill()))
+	requireLocksOn(t, l, rebuilt)
+}
+
+func TestAMemberThatHasLeftGrantsNothingOnItsOpenConnection(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(2, 0)
+	require.NoError(t, err)
+	stays, leaves := c.Shards[0].Master, c.Shards[1].Master
+	l := locker(t, stays.Addr())
+	requireLocksOn(t, l, c)
+	used := time.Now()
+
+	do(t, stays, "CLUSTER", "FORGET", do(t, leaves, "CLUSTER", "MYID"))
+	do(t, leaves, "CLUSTER", "RESET", "SOFT")
+	do(t, leaves, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	do(t, stays, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+	require.NoError(t, servers.Await("two clusters", func() (bool, error) {
+		_, errStays := stays.Do("EXISTS", "a")
+		_, errLeaves := leaves.Do("EXISTS", "a")
+		return errStays == nil && errLeaves == nil && time.Since(used) > time.Second, nil // the documented bound
+	}))
+	_, err = l.Acquire(t.Context(), "a", redlock.WithOutageTolerance(time.Minute))
+	require.NoError(t, err)
+	require.EqualValues(t, 1, do(t, stays, "EXISTS", "a"))
 }

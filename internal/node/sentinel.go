@@ -110,7 +110,7 @@ func (g *group) poll(ctx context.Context) (topology.Master, error) {
 		now := g.clock.Elapsed()
 		step := poll.Next(now)
 		for _, endpoint := range step.Ask {
-			g.askLocked(poll, endpoint, ctx.Done(), answered)
+			g.askLocked(poll, endpoint, ctx.Done(), answered) //nolint:contextcheck // connections outlive the poll
 		}
 		if step.Done {
 			break

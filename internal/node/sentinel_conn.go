@@ -65,14 +65,15 @@ func (s *sentinel) askInTurn(unwanted <-chan struct{}) (r topology.Report, err e
 
 // explained adds advice to a refusal.
 func explained(err error) error {
-	switch kind := refusal.Of(err); {
-	case kind == refusal.LoggedOut:
+	switch refusal.Of(err) {
+	case refusal.LoggedOut:
 		return fmt.Errorf("%w (check sentinel_username and sentinel_password in the URL)", err)
-	case kind == refusal.UnknownCommand:
+	case refusal.UnknownCommand:
 		// The reply may repeat the arguments of the command.
 		return fmt.Errorf("%w: check whether it is a Sentinel", secret.Cleaned(err))
+	default:
+		return err
 	}
-	return err
 }
 
 func (s *sentinel) connect() error {

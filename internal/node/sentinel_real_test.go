@@ -1,6 +1,9 @@
 package node_test
 
 import (
+	"context"
+	"errors"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -14,9 +17,9 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-func locker(t *testing.T, addr string) *redlock.Locker {
+func locker(t *testing.T, addr string, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New([]string{addr}, redlock.WithNodeTimeout(5*time.Second))
+	l, err := redlock.New([]string{addr}, append(opts, redlock.WithNodeTimeout(5*time.Second))...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return l
@@ -65,4 +68,51 @@ func TestMistakesAboutSentinelsAreNamedWithoutSecrets(t *testing.T) {
 		require.NotContains(t, err.Error(), "HID")
 		require.True(t, pool.Permanent(node.SetOf(l).Nodes[0].Stat().Cause), err)
 	}
+}
+
+func TestTheGuardCountsSentinelsThatTheURLDoesNotList(t *testing.T) {
+	t.Parallel()
+	g, err := servers.For(t).Group("locks", 0, 3)
+	require.NoError(t, err)
+	// A pause shows that the master was reached.
+	reaches := func(user string, sentinels ...*servers.Server) error {
+		url := "redis+sentinel://" + strings.Join(servers.Addrs(sentinels), ",") + "/locks" + user
+		_, err := locker(t, url, redlock.WithFailoverGuard(time.Minute)).TryAcquire(t.Context(), "job")
+		if errors.Is(err, pool.ErrRestarted) {
+			return nil
+		}
+		return err
+	}
+	for _, s := range g.Sentinels {
+		do(t, s, "ACL", "SETUSER", "least", "on", ">pw", "+sentinel|master", "+sentinel|get-master-addr-by-name")
+		do(t, s, "ACL", "SETUSER", "noid", "on", ">pw", "+@all", "-sentinel|myid")
+	}
+	const least, noID = "?sentinel_username=least&sentinel_password=pw", "?sentinel_username=noid&sentinel_password=pw"
+	require.NoError(t, reaches("", g.Sentinels[0]))
+	require.NoError(t, reaches(noID, g.Sentinels[0]))
+	require.NoError(t, reaches(least, g.Sentinels...))
+	require.ErrorContains(t, reaches(least, g.Sentinels[0]), "list all Sentinels")
+
+	require.NoError(t, errors.Join(g.Sentinels[1].Kill(), g.Sentinels[2].Kill()))
+	require.ErrorContains(t, reaches("", g.Sentinels[0]), "1 of 3 Sentinels")
+}
+
+func TestTheMastersAddressMustLeadToTheServerThatSentinelsSee(t *testing.T) {
+	t.Parallel()
+	lab := servers.For(t)
+	other, err := lab.Server()
+	require.NoError(t, err)
+	g, err := lab.Group("locks", 0, 1)
+	require.NoError(t, err)
+	do(t, g.Sentinels[0], "SENTINEL", "DEBUG", "info-period", 100)
+	misled := redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, strings.Replace(addr, g.Master.Addr(), other.Addr(), 1))
+	})
+	require.NoError(t, servers.Await("the other server to be no restarted master", func() (bool, error) {
+		fields, err := other.Info()
+		uptime, _ := fields.Int("uptime_in_seconds")
+		return uptime > 3, err
+	}))
+	_, err = locker(t, "redis+sentinel://"+g.Sentinels[0].Addr()+"/locks", misled).TryAcquire(t.Context(), "job")
+	require.ErrorContains(t, err, "another server")
 }

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -32,7 +33,7 @@ type Group struct {
 	patience time.Duration
 
 	peers  []Peer            // that witnesses have announced, as seen from here
-	idAt   map[string]string // the id in the latest answer from an endpoint
+	idAt   map[string]string // who has given the latest answer from an endpoint, if it has told
 	failed map[string]bool   // the latest question to an endpoint has failed
 }
 
@@ -77,7 +78,7 @@ func (g *Group) listedInReach() int {
 // note records whether and as whom an endpoint has answered.
 func (g *Group) note(endpoint string, r Report) {
 	if g.lists(endpoint) || slices.ContainsFunc(g.peers, func(p Peer) bool { return p.Endpoint == endpoint }) {
-		g.idAt[endpoint], g.failed[endpoint] = r.ID, r.Err != nil
+		g.idAt[endpoint], g.failed[endpoint] = cmp.Or(r.ID, r.Process), r.Err != nil
 	}
 }
 
