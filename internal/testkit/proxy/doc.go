@@ -8,4 +8,6 @@
 // only in their end: after [Proxy.Stall] everything that was held back arrives, late and in order, as it does
 // when a cable is plugged in again and TCP repeats itself; after [Proxy.Drop] the connections that have lost
 // something end, as TCP never delivers a stream with a gap.
+//
+// A fault of a Proxy strikes all its clients. A [Network] is cut between some parties only.
 package proxy

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -14,6 +15,7 @@ const dialTimeout = 5 * time.Second
 type link struct {
 	proxy    *Proxy
 	client   *net.TCPConn
+	caller   netip.Addr
 	ended    chan struct{}
 	accepted time.Time
 }
@@ -89,15 +91,20 @@ func (l *link) carry(d Direction, to net.Conn, chunks <-chan chunk) {
 	l.await(d)
 }
 
-// await waits while the direction is stalled. It returns the fault, and whether data passes.
+// await waits while the direction is stalled or the caller is cut off. It returns the fault, and
+// whether data passes.
 func (l *link) await(d Direction) (f fault, passes bool) {
 	p := l.proxy
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for l.openLocked() && p.fault.stall&d != 0 {
+	for l.openLocked() && (p.fault.stall&d != 0 || p.routes[l.caller].cut) {
 		p.changed.Wait()
 	}
-	return p.fault, l.openLocked() && l.accepted.After(p.fault.forgetBefore) && p.fault.drop&d == 0
+	f = p.fault
+	if delay := p.routes[l.caller].delay; delay > 0 {
+		f.slow, f.delay, f.jitter = Both, delay, 0
+	}
+	return f, l.openLocked() && l.accepted.After(p.fault.forgetBefore) && p.fault.drop&d == 0
 }
 
 func (l *link) openLocked() bool {

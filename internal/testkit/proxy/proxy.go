@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"net/netip"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,9 +19,10 @@ type Proxy struct {
 	running sync.WaitGroup
 
 	mu       sync.Mutex // guards what follows, and the state of the links
-	changed  sync.Cond  // signals a new fault or the end of a link
+	changed  sync.Cond  // signals a new fault or route, or the end of a link
 	target   string
 	fault    fault
+	routes   map[netip.Addr]route // by caller; only a Network sets them
 	links    map[*link]struct{}
 	listener net.Listener // nil while connections are refused
 	closed   bool
@@ -30,7 +32,7 @@ type Proxy struct {
 // Start puts a proxy before target. While target cannot be reached, the proxy accepts connections
 // and closes them at once.
 func Start(target string) (*Proxy, error) {
-	p := &Proxy{target: target, links: map[*link]struct{}{}}
+	p := &Proxy{target: target, routes: map[netip.Addr]route{}, links: map[*link]struct{}{}}
 	p.changed.L = &p.mu
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +127,8 @@ func (p *Proxy) admit(client *net.TCPConn) {
 		_ = client.Close()
 		return
 	}
-	l := &link{proxy: p, client: client, accepted: time.Now(), ended: make(chan struct{})}
+	caller := client.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	l := &link{proxy: p, client: client, caller: caller, accepted: time.Now(), ended: make(chan struct{})}
 	p.links[l] = struct{}{}
 	target := cmp.Or(p.fault.divert, p.target)
 	p.running.Go(func() { l.run(target) })
