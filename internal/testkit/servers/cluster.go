@@ -1,7 +1,9 @@
 package servers
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
@@ -46,6 +48,37 @@ func (c *Cluster) AddShard(replicas int) (*Group, error) {
 	return g, c.settle(g)
 }
 
+// AddReplica adds a replica of master, and waits until it is in step and all members know it. It
+// does not appear in Shards.
+func (c *Cluster) AddReplica(master *Server) (*Server, error) {
+	s, err := c.startMember()
+	if err != nil {
+		return nil, err
+	}
+	return s, c.settle(&Group{Master: master, Replicas: []*Server{s}})
+}
+
+// Remove takes a replica out of the cluster as "redis-cli --cluster del-node" does: the others
+// forget it, and it is reset softly and runs on.
+func (c *Cluster) Remove(replica *Server) error {
+	id, err := redis.String(replica.Do("CLUSTER", "MYID"))
+	if err != nil {
+		return err
+	}
+	// A member that still takes it for its master would refuse to forget it.
+	if err := Await("the cluster to agree", c.agrees); err != nil {
+		return err
+	}
+	c.members = slices.DeleteFunc(c.members, func(s *Server) bool { return s == replica })
+	for _, s := range c.members {
+		if _, err := s.Do("CLUSTER", "FORGET", id); err != nil {
+			return err
+		}
+	}
+	_, err = replica.Do("CLUSTER", "RESET", "SOFT")
+	return err
+}
+
 // Addrs returns the addresses of all masters and replicas.
 func (c *Cluster) Addrs() []string { return Addrs(c.members) }
 
@@ -62,6 +95,9 @@ func (c *Cluster) startShard(replicas int) (_ *Group, err error) {
 }
 
 func (c *Cluster) startMember() (*Server, error) {
+	if c.lab.currentNetwork() != nil {
+		return nil, errors.New("the cluster bus cannot run on a network that can be cut")
+	}
 	bus, err := port.Reserve(host)
 	if err != nil {
 		return nil, err

@@ -7,6 +7,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
+const sentinelFlag = "--sentinel"
+
 // A Group is a master with its replicas and Sentinels, in the roles that they began with.
 type Group struct {
 	Master    *Server
@@ -16,8 +18,12 @@ type Group struct {
 
 // Replica starts a replica of master and waits until it is in step.
 func (l *Lab) Replica(master *Server, settings ...string) (*Server, error) {
+	ip, number, err := net.SplitHostPort(master.Addr())
+	if err != nil {
+		return nil, err
+	}
 	s, err := l.Server(append([]string{
-		fmt.Sprintf("replicaof %s %d", host, master.port),
+		fmt.Sprintf("replicaof %s %s", ip, number),
 		fmt.Sprintf("masterauth %q", master.password),
 	}, settings...)...)
 	if err != nil {
@@ -47,7 +53,7 @@ func (l *Lab) Sentinel(name, addr string, quorum int, settings ...string) (*Serv
 		fmt.Sprintf("sentinel monitor %s %s %s %d", name, ip, number, quorum),
 		"sentinel down-after-milliseconds " + name + " 2000",
 		"sentinel failover-timeout " + name + " 2000",
-	}, settings...), "--sentinel")
+	}, settings...), sentinelFlag)
 }
 
 // Group starts a group and waits until each Sentinel knows all members. The settings are those of

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 const (
@@ -38,6 +40,7 @@ func Binary() (string, error) {
 type Lab struct {
 	mu      sync.Mutex
 	servers []*Server
+	network *proxy.Network // nil unless Network was called
 }
 
 // For returns a Lab that is closed when the test ends. Without a redis-server the test is skipped,
@@ -78,6 +81,9 @@ func (l *Lab) Close() (err error) {
 	defer l.mu.Unlock()
 	for _, s := range l.servers {
 		err = errors.Join(err, s.Kill(), os.RemoveAll(s.dir))
+	}
+	if l.network != nil {
+		err = errors.Join(err, l.network.Close())
 	}
 	return err
 }

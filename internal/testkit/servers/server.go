@@ -15,6 +15,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/testkit/port"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
 // A Server is a server or a Sentinel. It keeps its address and its files across restarts.
@@ -24,12 +25,17 @@ type Server struct {
 	dir      string
 	flags    []string
 	password string
+	party    *proxy.Party // nil unless the server is on a network, as is front
+	front    *proxy.Proxy
 }
+
+// defaults are the settings that a server has unless it is given others.
+var defaults = []string{`save ""`, "repl-diskless-sync-delay 0"}
 
 // Server starts a server and waits until it answers. Each setting is a line of redis.conf; without
 // any, it saves nothing. After "requirepass word", the Server's own methods use that password.
 func (l *Lab) Server(settings ...string) (*Server, error) {
-	return l.start(append([]string{`save ""`, "repl-diskless-sync-delay 0"}, settings...))
+	return l.start(slices.Concat(defaults, settings))
 }
 
 // ServerFrom starts a server from a configuration file, of which it overrides only the address and
@@ -48,19 +54,12 @@ func (l *Lab) start(settings []string, flags ...string) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{dir: dir, flags: flags}
-	for _, line := range settings {
-		if password, ok := strings.CutPrefix(line, "requirepass "); ok {
-			s.password = password
-		}
+	if err = l.join(s); err == nil {
+		err = port.On(host, func(number int) error {
+			s.port = number
+			return s.install(settings)
+		})
 	}
-	err = port.On(host, func(number int) error {
-		s.port = number
-		text := fmt.Appendf(nil, "%s\nbind %s\nport %d\ndir %q\n", strings.Join(settings, "\n"), host, number, dir)
-		if err := os.WriteFile(filepath.Join(dir, "redis.conf"), text, 0o600); err != nil {
-			return err
-		}
-		return s.launch()
-	})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -68,6 +67,25 @@ func (l *Lab) start(settings []string, flags ...string) (*Server, error) {
 	defer l.mu.Unlock()
 	l.servers = append(l.servers, s)
 	return s, nil
+}
+
+// install writes the configuration file and launches the server.
+func (s *Server) install(settings []string) error {
+	s.password = ""
+	for _, line := range settings {
+		if password, ok := strings.CutPrefix(line, "requirepass "); ok {
+			s.password = password
+		}
+	}
+	if s.front != nil {
+		s.front.Retarget(s.directAddr())
+		settings = slices.Concat(settings, s.networkSettings())
+	}
+	text := fmt.Appendf(nil, "%s\nbind %s\nport %d\ndir %q\n", strings.Join(settings, "\n"), host, s.port, s.dir)
+	if err := os.WriteFile(filepath.Join(s.dir, "redis.conf"), text, 0o600); err != nil {
+		return err
+	}
+	return s.launch()
 }
 
 func (s *Server) launch() error {
@@ -103,8 +121,27 @@ func (s *Server) Restart() error {
 	return s.launch()
 }
 
-// Addr returns "host:port".
-func (s *Server) Addr() string { return net.JoinHostPort(host, strconv.Itoa(s.port)) }
+// Reinstall is [Server.Restart] with new settings and without the files, so that the address leads
+// to an unrelated, empty server. It is not for Sentinels.
+func (s *Server) Reinstall(settings ...string) error {
+	if err := s.Kill(); err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(s.dir), os.Mkdir(s.dir, 0o700)); err != nil {
+		return err
+	}
+	return s.install(slices.Concat(defaults, settings))
+}
+
+// Addr returns the "host:port" at which clients and other servers reach the server.
+func (s *Server) Addr() string {
+	if s.front != nil {
+		return s.front.Addr()
+	}
+	return s.directAddr()
+}
+
+func (s *Server) directAddr() string { return net.JoinHostPort(host, strconv.Itoa(s.port)) }
 
 // Addrs returns the addresses of the servers.
 func Addrs(servers []*Server) []string {
@@ -115,9 +152,9 @@ func Addrs(servers []*Server) []string {
 	return addrs
 }
 
-// Do runs one command over a connection of its own.
+// Do runs one command over a connection of its own, which no cut of the network affects.
 func (s *Server) Do(command string, args ...any) (any, error) {
-	conn, err := redis.Dial("tcp", s.Addr(), redis.DialPassword(s.password), redis.DialReadTimeout(patience))
+	conn, err := redis.Dial("tcp", s.directAddr(), redis.DialPassword(s.password), redis.DialReadTimeout(patience))
 	if err != nil {
 		return nil, err
 	}

@@ -41,3 +41,17 @@ func TestAClusterGrowsAndReplacesAKilledMaster(t *testing.T) {
 	require.NoError(t, g.Master.Restart())
 	requireRole(t, g.Master, "slave")
 }
+
+func TestAReinstalledServerKeepsOnlyItsAddress(t *testing.T) {
+	t.Parallel()
+	s, err := For(t).Server("requirepass secret", "appendonly yes", "appendfsync always")
+	require.NoError(t, err)
+	_, err = s.Do("SET", "k", "v")
+	require.NoError(t, err)
+	addr := s.Addr()
+	require.NoError(t, s.Reinstall("appendonly yes"))
+	require.Equal(t, addr, s.Addr())
+	value, err := s.Do("GET", "k")
+	require.NoError(t, err)
+	require.Nil(t, value)
+}

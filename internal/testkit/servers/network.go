@@ -1,0 +1,49 @@
+package servers
+
+import (
+	"net"
+	"slices"
+
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
+)
+
+// Network returns a network that can be cut, and that ends with the Lab. Servers and Sentinels that
+// start afterwards are on it. The error is [proxy.ErrNoAliases] on systems that cannot have one.
+func (l *Lab) Network() (_ *proxy.Network, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.network == nil {
+		l.network, err = proxy.NewNetwork()
+	}
+	return l.network, err
+}
+
+// Party returns the server's place on the network of its Lab, or nil if it is on none.
+func (s *Server) Party() *proxy.Party { return s.party }
+
+func (l *Lab) currentNetwork() *proxy.Network {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.network
+}
+
+func (l *Lab) join(s *Server) (err error) {
+	if network := l.currentNetwork(); network != nil {
+		s.party, s.front, err = network.Server()
+	}
+	return err
+}
+
+// networkSettings make the server announce its proxy, so that nobody learns a way around the cuts.
+func (s *Server) networkSettings() []string {
+	announce := "replica-announce"
+	if slices.Contains(s.flags, sentinelFlag) {
+		announce = "sentinel announce"
+	}
+	ip, number, _ := net.SplitHostPort(s.front.Addr())
+	return []string{
+		"bind-source-addr " + s.party.Source().String(),
+		announce + "-ip " + ip,
+		announce + "-port " + number,
+	}
+}
