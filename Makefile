@@ -122,8 +122,8 @@ hour: check-go ## use locks in every way for an hour (LENGTH) while processes an
 ACCIDENTS ?= 500
 
 .PHONY: accidents
-accidents: check-go ## test the failover guard with ACCIDENTS (500) random accidents on real servers
-	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 50 $(TESTFLAGS)
+accidents: check-go ## test real servers with ACCIDENTS (500) random accidents behind Sentinels, and others behind a name and in a cluster
+	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 16 $(TESTFLAGS)
 
 .PHONY: failover-table
 failover-table: check-go ## print what each accident of a replicated Redis does to this and other lock libraries

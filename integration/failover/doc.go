@@ -1,3 +1,4 @@
-// Package failover tests the failover guard with random accidents on real servers.
-// docs/accidents.md describes the method.
+// Package failover tests that a lock keeps one holder through accidents on real servers: random
+// ones under the failover guard, and what operators do to a Redis Cluster. docs/accidents.md
+// describes the method.
 package failover

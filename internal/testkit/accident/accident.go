@@ -1,33 +1,60 @@
-// Package accident makes a replicated Redis fail over or forget while the clients of any lock
-// library compete on it, and counts how often two of them hold one lock.
+// Package accident makes a replicated Redis fail over, forget or fall apart while the clients of
+// any lock library compete on it, and counts how often two of them hold one lock.
 package accident
 
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/gomodule/redigo/redis"
 )
 
 // An Accident happens to a [Rig] while a lock is held.
 type Accident struct {
-	Title   string
-	prepare func(*Rig) // before the lock is granted
-	strike  func(*Rig)
+	Title     string
+	prepare   func(*Rig) // before the lock is granted
+	strike    func(*Rig)
+	aftermath aftermath
 }
 
-// Covered returns the accidents that the failover guard promises to survive.
+// An aftermath is the state in which an accident leaves the clients until the Rig heals.
+type aftermath int
+
+const (
+	settled aftermath = iota // There is nothing to heal.
+	divided                  // The holder's side may get no locks, but the rivals must.
+	blocked                  // The rivals may get no locks.
+)
+
+// For returns all accidents through which this library keeps one holder in a setup: with the
+// failover guard, or without it in the setup [Cluster].
+func For(setup Setup) []Accident {
+	switch setup {
+	case Name:
+		return append(Covered(), staleNameOfAWritableReplica())
+	case Network:
+		return slices.Concat(Covered(), sentinelOperations(), partitions())
+	case Cluster:
+		return clusterOperations()
+	default:
+		return slices.Concat(Covered(), sentinelOperations())
+	}
+}
+
+// Covered returns the failures of servers that the failover guard promises to survive, behind a
+// name as well as behind Sentinels.
 func Covered() []Accident {
 	inStep, lagging := (*Rig).catchUp, (*Rig).lag
 	return []Accident{
-		{"master crashes, replica in step", inStep, func(r *Rig) { r.catchUp(); crash(r) }},
-		{"master crashes, replica lags", lagging, crash},
-		{"master hangs, replica lags", lagging, func(r *Rig) { r.step(r.master.Freeze); r.failOver() }},
-		{"failover, old master runs on", inStep, func(r *Rig) { r.catchUp(); r.switchOver() }},
-		{"failover and back, replica lags", lagging, func(r *Rig) { r.switchOver(); r.repair(); r.switchOver() }},
-		{"master restarts empty", inStep, restartEmpty},
-		{"master restarts from a snapshot", func(r *Rig) { r.do(r.master, "SAVE") }, func(r *Rig) { r.step(r.master.Restart) }},
-		{"FLUSHALL", inStep, func(r *Rig) { r.do(r.master, "FLUSHALL") }},
+		{"master crashes, replica in step", inStep, func(r *Rig) { r.catchUp(); crash(r) }, settled},
+		{"master crashes, replica lags", lagging, crash, settled},
+		{"master hangs, replica lags", lagging, func(r *Rig) { r.step(r.master.Freeze); r.failOver() }, settled},
+		{"failover, old master runs on", inStep, func(r *Rig) { r.catchUp(); r.switchOver() }, settled},
+		{"failover and back, replica lags", lagging, func(r *Rig) { r.switchOver(); r.repair(); r.switchOver() }, settled},
+		{"master restarts empty", inStep, restartEmpty, settled},
+		{"master restarts from a snapshot", func(r *Rig) { r.do(r.master, "SAVE") }, func(r *Rig) { r.step(r.master.Restart) }, settled},
+		{"FLUSHALL", inStep, func(r *Rig) { r.do(r.master, "FLUSHALL") }, settled},
 	}
 }
 
@@ -36,7 +63,19 @@ func StaleName() Accident {
 	return Accident{"holder's name stays on the old master", (*Rig).catchUp, func(r *Rig) {
 		r.catchUp()
 		r.promote(r.names[rivalView])
-	}}
+	}, settled}
+}
+
+// staleNameOfAWritableReplica keeps the guard's assumption, because the old master is demoted
+// before the new one is promoted. It cannot replicate, so nothing overwrites the holder's key, and
+// only its role shows that a renewal there is worthless.
+func staleNameOfAWritableReplica() Accident {
+	return Accident{"holder's name stays on a demoted master that accepts writes", (*Rig).catchUp, func(r *Rig) {
+		r.do(r.master, "CONFIG", "SET", "replica-read-only", "no")
+		r.do(r.master, "CONFIG", "SET", "masterauth", "wrong")
+		r.follow(r.master, r.replica)
+		r.promote(r.names[rivalView])
+	}, divided}
 }
 
 func crash(r *Rig) {

@@ -5,8 +5,33 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
+
+// A Site is what a client is configured with: one address, or those of Sentinels or cluster members.
+type Site struct {
+	Setup Setup
+	Addrs []string
+	Dial  pool.DialFunc // nil unless the network can be cut
+
+	nearest int // indexes Addrs
+}
+
+// Locker returns a Locker for the site.
+func (s Site) Locker(opts ...redlock.Option) (*redlock.Locker, error) {
+	addr := strings.Join(s.Addrs, ",")
+	switch {
+	case s.Setup == Sentinels:
+		addr = "redis+sentinel://" + addr + "/" + MasterName
+	case s.Setup == Cluster && len(s.Addrs) > 1: // A single member is given as any other server is.
+		addr = "redis+cluster://" + addr
+	}
+	if s.Dial != nil {
+		opts = append([]redlock.Option{redlock.WithDialer(s.Dial)}, opts...)
+	}
+	return redlock.New([]string{addr}, opts...)
+}
 
 // A Library opens a Client whose locks have the given TTL and are renewed until they are released.
 type Library func(site Site, ttl time.Duration) (*Client, error)
@@ -24,15 +49,20 @@ type Hold struct {
 	Fence   uint64 // 0 if the library has no fencing numbers
 }
 
+// OneAddress returns the library with clients that are given only the nearest Sentinel or cluster
+// member, as with a sidecar. The holder's is not that of its rivals.
+func OneAddress(open Library) Library {
+	return func(site Site, ttl time.Duration) (*Client, error) {
+		site.Addrs, site.nearest = []string{site.Addrs[site.nearest]}, 0
+		return open(site, ttl)
+	}
+}
+
 // Redlock returns this library, with fencing and the given options.
 func Redlock(opts ...redlock.Option) Library {
 	return func(site Site, ttl time.Duration) (*Client, error) {
-		addr := strings.Join(site.Addrs, ",")
-		if site.Setup == Sentinels {
-			addr = "redis+sentinel://" + addr + "/" + MasterName
-		}
 		base := []redlock.Option{redlock.WithTTL(ttl), redlock.WithAutoRenew(true), redlock.WithFencing(true)}
-		locker, err := redlock.New([]string{addr}, append(base, opts...)...)
+		locker, err := site.Locker(append(base, opts...)...)
 		if err != nil {
 			return nil, err
 		}

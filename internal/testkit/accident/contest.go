@@ -16,6 +16,10 @@ const (
 
 // A Contest has a team of clients for each library on one Rig. Teams do not share locks.
 type Contest struct {
+	// Retake makes a holder that has lost its lock try to get it back, so that it also tests the
+	// servers on its own side of a partition.
+	Retake bool
+
 	rig   *Rig
 	ttl   time.Duration
 	teams []*team
@@ -24,6 +28,7 @@ type Contest struct {
 type team struct {
 	open           Library
 	holder, runner *Client // they live through all rounds
+	sleeper        *Client // only in a cluster; it is idle during accidents, so no redirect warns it
 	kept, busy     judge   // the lock that the holder keeps, and one that its rivals pass around
 	pause          time.Duration
 }
@@ -44,7 +49,7 @@ type Outcome struct {
 func NewContest(rig *Rig, ttl time.Duration, libraries ...Library) *Contest {
 	c := &Contest{rig: rig, ttl: ttl}
 	for _, open := range libraries {
-		c.teams = append(c.teams, &team{open: open, kept: judge{name: rand.Text()}, busy: judge{name: rand.Text()}})
+		c.teams = append(c.teams, &team{open: open, kept: judge{name: newName()}, busy: judge{name: newName()}})
 	}
 	return c
 }
@@ -52,7 +57,7 @@ func NewContest(rig *Rig, ttl time.Duration, libraries ...Library) *Contest {
 // Close closes the clients.
 func (c *Contest) Close() {
 	for _, t := range c.teams {
-		for _, client := range []*Client{t.holder, t.runner} {
+		for _, client := range []*Client{t.holder, t.runner, t.sleeper} {
 			if client != nil {
 				client.Close()
 			}
@@ -62,19 +67,22 @@ func (c *Contest) Close() {
 
 // Ready waits until the running clients get locks, and starts them at the first call.
 func (c *Contest) Ready(ctx context.Context) error {
-	c.each(func(t *team) (err error) {
-		for view, client := range []**Client{holderView: &t.holder, rivalView: &t.runner} {
-			if *client == nil {
-				if *client, err = c.open(ctx, t, view); err != nil {
-					return err
-				}
-			}
-			if err := awaitFreeLock(ctx, *client); err != nil {
-				return fmt.Errorf("a running client: %w", err)
+	ready := func(client **Client, v view, t *team) (err error) {
+		if *client == nil {
+			if *client, err = c.open(ctx, t, v); err != nil {
+				return err
 			}
 		}
+		if err := awaitFreeLock(ctx, *client); err != nil {
+			return fmt.Errorf("a running client: %w", err)
+		}
 		return nil
-	})
+	}
+	c.each(func(t *team) error { return ready(&t.holder, holderView, t) })
+	c.each(func(t *team) error { return ready(&t.runner, rivalView, t) })
+	if c.rig.setup == Cluster {
+		c.each(func(t *team) error { return ready(&t.sleeper, rivalView, t) })
+	}
 	return c.rig.err
 }
 
@@ -89,11 +97,15 @@ func (c *Contest) Play(ctx context.Context, steps ...Step) ([]Outcome, error) {
 	for i, step := range steps {
 		step.prepare(c.rig)
 		if i == 0 {
-			c.each(func(t *team) error { return t.begin(ctx, &clients) })
+			c.each(func(t *team) error { return c.begin(ctx, t, &clients) })
 		}
 		sleep(ctx, step.After)
 		step.strike(c.rig)
 		if i == len(steps)-1 {
+			if step.aftermath != settled {
+				c.each(func(t *team) error { return c.endure(ctx, t, &clients, step.aftermath) })
+				c.rig.heal()
+			}
 			c.each(func(t *team) error { return c.watch(ctx, t, &clients) })
 		}
 		c.rig.repair()
@@ -109,14 +121,54 @@ func (c *Contest) Play(ctx context.Context, steps ...Step) ([]Outcome, error) {
 }
 
 // begin gives the holder its lock, and sets the running rival on it.
-func (t *team) begin(ctx context.Context, clients *sync.WaitGroup) error {
+func (c *Contest) begin(ctx context.Context, t *team, clients *sync.WaitGroup) error {
 	h, err := retry(ctx, func() (*Hold, error) { return t.holder.Try(ctx, t.kept.name) })
 	if err != nil {
 		return fmt.Errorf("the holder: %w", err)
 	}
 	t.kept.see(h)
-	clients.Go(func() { <-ctx.Done(); h.Release() })
+	clients.Go(func() { c.keep(ctx, t, h) })
 	clients.Go(func() { t.compete(ctx, t.runner) })
+	return nil
+}
+
+// keep holds h, or the grants that replace it, until the round ends.
+func (c *Contest) keep(ctx context.Context, t *team, h *Hold) {
+	for ; ctx.Err() == nil; sleep(ctx, retryEvery) {
+		if !c.Retake || h.Held() {
+			continue
+		}
+		if next, err := t.holder.Try(ctx, t.kept.name); err == nil {
+			t.kept.see(next)
+			h.Release()
+			h = next
+		}
+	}
+	h.Release()
+}
+
+// endure adds a client that knows nothing of the past to each side of a partition. It returns once
+// a server on either side could have ended its pause and granted locks for a while.
+func (c *Contest) endure(ctx context.Context, t *team, clients *sync.WaitGroup, a aftermath) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var newcomers [views]*Client
+	for v := range views {
+		client, err := c.open(ctx, t, v)
+		if err != nil {
+			return err
+		}
+		newcomers[v] = client
+		clients.Go(func() { t.compete(ctx, client); client.Close() })
+	}
+	pause := (c.ttl + 3*time.Second) * 5 / 4 // as docs/failover.md has it for a guard of one TTL
+	end := time.Now().Add(pause + 2*time.Second)
+	if a == divided {
+		if err := awaitFreeLock(ctx, newcomers[rivalView]); err != nil {
+			return fmt.Errorf("a new client, before the partition has healed: %w", err)
+		}
+	}
+	sleep(ctx, max(time.Until(end), time.Second))
 	return nil
 }
 
@@ -129,6 +181,9 @@ func (c *Contest) watch(ctx context.Context, t *team, clients *sync.WaitGroup) e
 		return err
 	}
 	clients.Go(func() { t.compete(ctx, client); client.Close() })
+	if t.sleeper != nil {
+		clients.Go(func() { t.compete(ctx, t.sleeper) })
+	}
 	if err := awaitFreeLock(ctx, client); err != nil {
 		return fmt.Errorf("a new client: %w", err)
 	}
@@ -149,8 +204,8 @@ func (t *team) compete(ctx context.Context, client *Client) {
 	}
 }
 
-func (c *Contest) open(ctx context.Context, t *team, view int) (*Client, error) {
-	return retry(ctx, func() (*Client, error) { return t.open(c.rig.site(view), c.ttl) })
+func (c *Contest) open(ctx context.Context, t *team, v view) (*Client, error) {
+	return retry(ctx, func() (*Client, error) { return t.open(c.rig.site(v), c.ttl) })
 }
 
 // each calls f for all teams at once, as one step of the Rig.
@@ -159,15 +214,21 @@ func (c *Contest) each(f func(*team) error) {
 		errs := make([]error, len(c.teams))
 		var wg sync.WaitGroup
 		for i, t := range c.teams {
-			wg.Go(func() { errs[i] = f(t) })
+			wg.Go(func() {
+				if err := f(t); err != nil {
+					errs[i] = fmt.Errorf("team %d: %w", i, err)
+				}
+			})
 		}
 		wg.Wait()
 		return errors.Join(errs...)
 	})
 }
 
+func newName() string { return lockTag + rand.Text() }
+
 func awaitFreeLock(ctx context.Context, client *Client) error {
-	h, err := retry(ctx, func() (*Hold, error) { return client.Try(ctx, rand.Text()) })
+	h, err := retry(ctx, func() (*Hold, error) { return client.Try(ctx, newName()) })
 	if err == nil {
 		h.Release()
 	}

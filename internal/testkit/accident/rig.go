@@ -2,13 +2,8 @@ package accident
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
-	"strings"
-	"time"
-
-	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
@@ -21,46 +16,59 @@ type Setup string
 const (
 	Name      Setup = "a name"
 	Sentinels Setup = "three Sentinels"
+	Network   Setup = "three Sentinels, with partitions" // Its clients see the setup Sentinels.
+	Cluster   Setup = "a cluster"
 )
-
-// MasterName is the name under which the Sentinels know the master.
-const MasterName = "locks"
-
-// The Sentinels' down-after-milliseconds. It is short only while the master is meant to be down, so
-// that a busy machine causes no failover that the Rig does not know of.
-const downSoon, downNever = "2000", "600000"
-
-// electionTime is how long the Sentinels get to elect a leader. Their votes can split again and again.
-const electionTime = 10 * time.Second
-
-// A Site is what a client is configured with: one address, or those of the Sentinels.
-type Site struct {
-	Setup Setup
-	Addrs []string
-}
 
 // A Rig is a master and its replica. It keeps its first error, after which its steps do nothing.
 type Rig struct {
 	setup           Setup
+	lab             *servers.Lab
 	master, replica *servers.Server // in their present roles
-	sentinels       []*servers.Server
-	names           proxy.Fleet // the name as the holder and as its rivals resolve it
 	err             error
+
+	// Each setup has only the fields that it needs.
+	names     proxy.Fleet // the name as each view resolves it
+	sentinels []*servers.Server
+	network   *proxy.Network
+	clients   [views]*proxy.Party
+	cluster   *servers.Cluster
+	seeds     []*servers.Server // the members that the cluster's URL lists
 }
 
-const holderView, rivalView = 0, 1
+// A view is a place from which clients see the servers.
+type view int
 
-// NewRig starts the servers of a Rig in lab.
-func NewRig(lab *servers.Lab, setup Setup) (*Rig, error) {
+const (
+	holderView view = iota
+	rivalView
+	views
+)
+
+// NewRig starts the servers of a Rig in lab. For the setup [Network], the error may be
+// [proxy.ErrNoAliases].
+func NewRig(lab *servers.Lab, setup Setup) (_ *Rig, err error) {
+	r := &Rig{setup: setup, lab: lab}
+	if setup == Cluster {
+		return r, r.startCluster()
+	}
+	if setup == Network {
+		if r.network, err = lab.Network(); err != nil {
+			return nil, err
+		}
+		for v := range views {
+			r.clients[v] = r.network.Client()
+		}
+	}
 	g, err := lab.Group(MasterName, 1, 0)
 	if err != nil {
 		return nil, err
 	}
-	r := &Rig{setup: setup, master: g.Master, replica: g.Replicas[0]}
-	if setup == Sentinels {
-		return r, r.startSentinels(lab)
+	r.master, r.replica = g.Master, g.Replicas[0]
+	if setup != Name {
+		return r, r.startSentinels()
 	}
-	for range 2 {
+	for range views {
 		p, err := proxy.Start(r.master.Addr())
 		if err != nil {
 			return nil, errors.Join(err, r.Close())
@@ -68,26 +76,6 @@ func NewRig(lab *servers.Lab, setup Setup) (*Rig, error) {
 		r.names = append(r.names, p)
 	}
 	return r, nil
-}
-
-func (r *Rig) startSentinels(lab *servers.Lab) error {
-	for range 3 {
-		s, err := lab.Sentinel(MasterName, r.master.Addr(), 2,
-			"sentinel down-after-milliseconds "+MasterName+" "+downNever,
-			"sentinel failover-timeout "+MasterName+" 5000")
-		if err != nil {
-			return err
-		}
-		_, _ = s.Do("SENTINEL", "DEBUG", "info-period", 500) // Before Redis 7, repairs take 10 s.
-		r.sentinels = append(r.sentinels, s)
-	}
-	for _, s := range r.sentinels {
-		r.await("the Sentinels to meet", func() (bool, error) {
-			fields, err := s.Info()
-			return strings.Contains(fields["master0"], "slaves=1,sentinels=3"), err
-		})
-	}
-	return r.err
 }
 
 // Close ends the proxies. The servers end with their Lab.
@@ -98,11 +86,19 @@ func (r *Rig) Close() (err error) {
 	return err
 }
 
-func (r *Rig) site(view int) Site {
-	if r.setup == Sentinels {
-		return Site{Sentinels, servers.Addrs(r.sentinels)}
+func (r *Rig) site(v view) Site {
+	switch r.setup {
+	case Name:
+		return Site{Setup: Name, Addrs: []string{r.names[v].Addr()}}
+	case Cluster:
+		return Site{Setup: Cluster, Addrs: servers.Addrs(r.seeds), nearest: 1 + int(v)} // The first may be removed.
+	default:
+		site := Site{Setup: Sentinels, Addrs: servers.Addrs(r.sentinels), nearest: int(v)}
+		if r.network != nil {
+			site.Dial = r.clients[v].Dial
+		}
+		return site
 	}
-	return Site{Name, []string{r.names[view].Addr()}}
 }
 
 func (r *Rig) step(f func() error) {
@@ -164,9 +160,7 @@ func (r *Rig) failOver() {
 		r.promote(r.names...)
 		return
 	}
-	r.setDownAfter(downSoon)
-	r.awaitPromotion(electionTime)
-	r.setDownAfter(downNever)
+	r.elect(r.sentinels)
 }
 
 // switchOver replaces a master that runs, and does not tell it.
@@ -175,65 +169,38 @@ func (r *Rig) switchOver() {
 		r.promote(r.names...)
 		return
 	}
-	r.awaitPromotion(0)
+	r.order(r.sentinels)
 }
 
-func (r *Rig) setDownAfter(ms string) {
-	for _, s := range r.sentinels {
-		r.do(s, "SENTINEL", "SET", MasterName, "down-after-milliseconds", ms)
+func (r *Rig) follow(replica, master *servers.Server) {
+	host, port, _ := net.SplitHostPort(master.Addr())
+	r.do(replica, "REPLICAOF", host, port)
+}
+
+// heal lets all clients find the master again. An old master stays as it is.
+func (r *Rig) heal() {
+	if r.network != nil {
+		r.network.Heal()
 	}
-}
-
-// awaitPromotion waits until all Sentinels have made the replica their master. After the given time
-// it orders a failover whenever none is under way, as one can be aborted.
-func (r *Rig) awaitPromotion(orderAfter time.Duration) {
-	began := time.Now()
-	r.await("the Sentinels to name the new master", func() (bool, error) {
-		var behind error
-		idle := true
-		for _, s := range r.sentinels {
-			// One reply has both facts. Between two a failover could end, and an order would undo it.
-			master, err := redis.StringMap(s.Do("SENTINEL", "MASTER", MasterName))
-			if err != nil {
-				return false, err
-			}
-			promoted := net.JoinHostPort(master["ip"], master["port"]) == r.replica.Addr()
-			idle = idle && !promoted && !strings.Contains(master["flags"], "failover_in_progress")
-			if !promoted {
-				behind = errors.Join(behind, fmt.Errorf("%s has %v", s.Addr(), master))
-			}
-		}
-		if idle && time.Since(began) >= orderAfter {
-			_, err := r.sentinels[0].Do("SENTINEL", "FAILOVER", MasterName)
-			return false, errors.Join(err, behind)
-		}
-		return behind == nil, behind
-	})
-	r.master, r.replica = r.replica, r.master
+	for _, p := range r.names {
+		p.Retarget(r.master.Addr())
+	}
+	r.awaitNews()
 }
 
 // repair makes the other server a replica in step again, whatever has happened to it.
 func (r *Rig) repair() {
+	if r.setup == Cluster {
+		return // A stranger must stay, to show whether a client still goes there.
+	}
 	if !r.replica.Alive() {
 		r.step(r.replica.Restart)
 	}
 	r.step(r.replica.Thaw)
-	host, port, _ := net.SplitHostPort(r.master.Addr())
+	r.heal()
 	r.do(r.replica, "CONFIG", "SET", "masterauth", "")
-	r.do(r.replica, "REPLICAOF", host, port)
-	for _, p := range r.names {
-		p.Retarget(r.master.Addr())
-	}
+	r.do(r.replica, "CONFIG", "SET", "replica-read-only", "yes")
+	r.follow(r.replica, r.master)
 	r.catchUp()
-	// A Sentinel that has not seen the demotion takes the next promotion for a stray master, and undoes it.
-	for _, s := range r.sentinels {
-		r.await("the Sentinels to see the replica", func() (bool, error) {
-			replicas, err := redis.Values(s.Do("SENTINEL", "REPLICAS", MasterName))
-			if len(replicas) == 0 {
-				return false, err
-			}
-			replica, err := redis.StringMap(replicas[0], nil)
-			return replica["role-reported"] == "slave" && replica["master-link-status"] == "ok", err
-		})
-	}
+	r.awaitGroup(r.sentinels...)
 }

@@ -1,0 +1,105 @@
+package failover
+
+import (
+	"context"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/accident"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+const ttl = 2 * time.Second
+
+var guard = redlock.WithFailoverGuard(ttl)
+
+// A team is one way to use the library.
+type team struct {
+	name string
+	open accident.Library
+}
+
+// teamsFor returns new teams, since some count their clients.
+func teamsFor(setup accident.Setup) []team {
+	if setup == accident.Cluster {
+		return []team{{"TryAcquire", accident.Redlock()}, {"Do", withDo()}, {"Do, the address of one member", accident.OneAddress(withDo())}}
+	}
+	teams := []team{
+		{"TryAcquire", accident.Redlock(guard)},
+		{"the holder reads", withReader(holder)},
+		{"a rival reads", withReader(rival)},
+	}
+	if setup == accident.Name {
+		return teams
+	}
+	return append(teams, team{"Do", withDo(guard)}, team{"Do, one Sentinel in the URL", accident.OneAddress(withDo(guard))})
+}
+
+// The clients of a team, in the order in which a contest opens them.
+const holder, rival = 1, 2
+
+// withReader returns a team in which one client reads and the others write, so that no two may overlap.
+func withReader(reader int) accident.Library {
+	opened := 0
+	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+		if opened++; opened == reader {
+			return openReader(site, ttl)
+		}
+		return accident.Redlock(guard)(site, ttl)
+	}
+}
+
+func openReader(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+	l, err := site.Locker(guard, redlock.WithTTL(ttl), redlock.WithAutoRenew(true))
+	if err != nil {
+		return nil, err
+	}
+	try := func(ctx context.Context, name string) (*accident.Hold, error) {
+		k, err := l.TryAcquire(ctx, name, redlock.WithShared(true))
+		if err != nil {
+			return nil, err
+		}
+		return &accident.Hold{
+			Held:    func() bool { return k.Validity() > 0 },
+			Release: func() { _ = k.Release(context.WithoutCancel(ctx)) },
+		}, nil
+	}
+	return &accident.Client{Try: try, Close: func() { _ = l.Close() }}, nil
+}
+
+// withDo returns a team that locks as the README's first program does.
+func withDo(opts ...redlock.Option) accident.Library {
+	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+		l, err := site.Locker(append([]redlock.Option{redlock.WithTTL(ttl)}, opts...)...)
+		if err != nil {
+			return nil, err
+		}
+		try := func(ctx context.Context, name string) (*accident.Hold, error) { return do(ctx, l, name) }
+		return &accident.Client{Try: try, Close: func() { _ = l.Close() }}, nil
+	}
+}
+
+// do returns once Do has called its function, which runs until the Hold is released. The wait is
+// bounded, because a rival must also get to the lock that is passed around.
+func do(ctx context.Context, l *redlock.Locker, name string) (*accident.Hold, error) {
+	entered, leave, returned := make(chan *accident.Hold), make(chan struct{}), make(chan struct{})
+	work := func(ctx context.Context, k *redlock.Lock) error {
+		entered <- &accident.Hold{
+			// A busy machine can delay the end of the context, but it cannot prolong the validity.
+			Held:    func() bool { return ctx.Err() == nil && k.Validity() > 0 },
+			Release: func() { close(leave); <-returned },
+		}
+		<-leave
+		return nil
+	}
+	var err error
+	go func() {
+		defer close(returned)
+		err = l.Do(ctx, name, work, redlock.WithMaxWait(ttl/4))
+	}()
+	select {
+	case h := <-entered:
+		return h, nil
+	case <-returned:
+		return nil, err
+	}
+}
