@@ -134,17 +134,18 @@ func (c *Contest) begin(ctx context.Context, t *team, clients *sync.WaitGroup) e
 
 // keep holds h, or the grants that replace it, until the round ends.
 func (c *Contest) keep(ctx context.Context, t *team, h *Hold) {
-	for ; ctx.Err() == nil; sleep(ctx, retryEvery) {
-		if !c.Retake || h.Held() {
-			continue
+	hold := func(h *Hold) {
+		for ctx.Err() == nil && (!c.Retake || h.Held()) {
+			sleep(ctx, retryEvery)
 		}
-		if next, err := t.holder.Try(ctx, t.kept.name); err == nil {
-			t.kept.see(next)
-			h.Release()
-			h = next
+		h.Release()
+	}
+	for hold(h); ctx.Err() == nil; sleep(ctx, retryEvery) {
+		if h, err := t.holder.Try(ctx, t.kept.name); err == nil {
+			t.kept.see(h)
+			hold(h)
 		}
 	}
-	h.Release()
 }
 
 // endure adds a client that knows nothing of the past to each side of a partition. It returns once
