@@ -123,7 +123,7 @@ ACCIDENTS ?= 500
 
 .PHONY: accidents
 accidents: check-go ## test real servers with ACCIDENTS (500) random accidents behind Sentinels, and others behind a name and in a cluster
-	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 16 $(TESTFLAGS)
+	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 10 $(TESTFLAGS)
 
 .PHONY: failover-table
 failover-table: check-go ## print what each accident of a replicated Redis does to this and other lock libraries

@@ -20,7 +20,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
-const defaultAccidents, defaultRigs = 36, 8
+// More rigs are hardly faster on two cores, and they hide faults: a holder that is starved of CPU
+// loses its lock before a rival can get it too.
+const defaultAccidents, defaultRigs = 36, 6
 
 var (
 	accidents = flag.Int("accidents", defaultAccidents, "how many accidents happen behind Sentinels; half as many happen behind a name")
