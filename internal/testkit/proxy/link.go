@@ -26,6 +26,11 @@ type chunk struct {
 	read time.Time
 }
 
+type readBuffer [32 << 10]byte
+
+// buffers keeps links cheap, since clients with the failover guard open thousands of them.
+var buffers = sync.Pool{New: func() any { return new(readBuffer) }}
+
 func (l *link) run(target string) {
 	defer l.end()
 	server, err := net.DialTimeout("tcp", target, dialTimeout)
@@ -48,24 +53,25 @@ func (l *link) run(target string) {
 }
 
 // read reads ahead, so that the delays of chunks do not add up.
-func (l *link) read(from net.Conn) <-chan chunk {
-	chunks := make(chan chunk, 1024)
+func (l *link) read(from net.Conn) <-chan *chunk {
+	chunks := make(chan *chunk, 1024)
 	l.proxy.running.Go(func() {
 		defer close(chunks)
-		buffer := make([]byte, 32<<10)
+		buffer := buffers.Get().(*readBuffer)
+		defer buffers.Put(buffer)
 		for {
-			n, err := from.Read(buffer)
+			n, err := from.Read(buffer[:])
 			if err != nil {
 				return
 			}
-			chunks <- chunk{bytes.Clone(buffer[:n]), time.Now()}
+			chunks <- &chunk{bytes.Clone(buffer[:n]), time.Now()}
 		}
 	})
 	return chunks
 }
 
 // carry takes all chunks, and delivers those that the fault lets pass.
-func (l *link) carry(d Direction, to net.Conn, chunks <-chan chunk) {
+func (l *link) carry(d Direction, to net.Conn, chunks <-chan *chunk) {
 	passed := 0
 	for c := range chunks {
 		f, passes := l.await(d)
