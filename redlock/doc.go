@@ -89,6 +89,7 @@
 //  2. A node does not forget a lock that it granted before the TTL is over. So it
 //     evicts no keys, and no replica takes its place. It syncs every write to disk, or
 //     all clients use [WithRestartGuard]. With [WithFailoverGuard], replicas may take over.
+//     Without it, servers that take over keys from each other need clocks that agree.
 //  3. All clients have the same list of nodes and the same key prefix. To change the
 //     list, follow https://github.com/redquorum/go-redlock/blob/main/docs/migrating-nodes.md.
 //

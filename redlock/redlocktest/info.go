@@ -37,6 +37,9 @@ func (p *process) hook(peer *server.Peer, command string, args ...string) bool {
 	case command == "INFO":
 		peer.WriteBulk(p.info(args))
 		return true
+	case command == "CLUSTER": // miniredis would show a slot map.
+		peer.WriteError("ERR This instance has cluster support disabled")
+		return true
 	case command == "TIME" && len(args) == 0:
 		now := time.Now().Add(off).UnixMicro()
 		peer.WriteStrings([]string{strconv.FormatInt(now/1e6, 10), strconv.FormatInt(now%1e6, 10)})
