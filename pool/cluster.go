@@ -36,7 +36,7 @@ func (p *Pool) Member(hostPort string, monitor func(Change)) (*Pool, error) {
 	}
 	a.Network, c.Monitor, c.Moved = "tcp", monitor, nil // the cluster itself says where its slots are
 	a.spares = ""
-	m := &Pool{config: c, address: a, name: a.String(), member: true, window: window{size: firstWindow}}
+	m := &Pool{config: c, address: a, name: a.String(), member: true, follower: newFollower(&c), window: window{size: firstWindow}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m, nil
 }

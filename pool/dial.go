@@ -13,18 +13,24 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
 )
 
 // Connecting may take this many node timeouts: TCP, TLS and the handshake are several round trips.
 const connectTimeouts = 4
 
-// open connects and does the handshake. Close ends it, unless a redigo pool's Dial ignores that.
-func (p *Pool) open() (*link, error) {
-	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
+// open connects and does the handshake. A link that is opened beside another one loads no scripts,
+// and takes their hashes from that one.
+func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
 	began := p.config.Clock.Elapsed()
-	l, err := p.dialGreeted(ctx)
+	var load []*scripts.Script
+	if beside == nil {
+		load = p.neededScripts()
+	}
+	l, err := p.dialGreeted(ctx, load)
 	if errors.Is(err, errSentinel) {
 		group := Address{Endpoint: cmp.Or(p.address.Endpoint, "host:port"), MasterName: "MASTERNAME", TLS: p.config.TLS != nil}
 		err = fmt.Errorf("%w: write %s, with all Sentinels separated by commas", err, group)
@@ -33,7 +39,9 @@ func (p *Pool) open() (*link, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, l.cut)
-	l.verifiedAt = began
+	if l.dialledAt = began; beside != nil {
+		l.hashes = beside.hashes
+	}
 	if err = l.detectProxy(); err == nil {
 		err = p.greetCluster(ctx, l)
 	}
@@ -51,7 +59,7 @@ func (p *Pool) open() (*link, error) {
 	}
 	if err != nil {
 		l.cut()
-		return nil, p.dialError(ctx, err)
+		return nil, p.blame(l.endpoint, p.dialError(ctx, err))
 	}
 	return l, nil
 }

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
 // The failover guard has two halves. On the server, a script refuses grants for a pause after locks
-// may have been forgotten. In the client, verify.go keeps grants and renewals from an old master.
+// may have been forgotten. In the client, package follow keeps grants and renewals from an old master.
 // The pause outlasts every lock that an old master can have granted or renewed.
 
 // addressLag is for how long an address may still lead some clients to the old master after it has
@@ -30,14 +31,27 @@ func (e *PausedError) Error() string {
 // Is reports whether target is [ErrRestarted].
 func (e *PausedError) Is(target error) bool { return target == ErrRestarted }
 
+// unverifiedError is the cause when a guard has kept a call from a server that may have been replaced.
+type unverifiedError struct{ cause error }
+
+// unverified is transient whatever its cause, because the open connection may still work.
+func unverified(cause error) error { return refusal.Transient(unverifiedError{cause}) }
+
+func (e unverifiedError) Error() string {
+	return "the guard could not verify the server: " + e.cause.Error()
+}
+
+// Unwrap includes [ErrTimeout], since the call has waited for its whole node timeout.
+func (e unverifiedError) Unwrap() []error { return []error{e.cause, ErrTimeout} }
+
 // errNoGuard is permanent.
 var errNoGuard = errors.New("the failover guard cannot work")
 
 func (p *Pool) guard() scripts.Guard {
-	pause := p.config.FailoverGuard + verifiedFor + addressLag
+	pause := p.config.FailoverGuard + follow.ProofLasts + addressLag
 	// An old master misses the renewals on the new one. It must keep the key for as long as a rival's
 	// attempt can still reach it.
-	linger := addressLag + verifiedFor + p.config.Timeout
+	linger := addressLag + follow.ProofLasts + p.config.Timeout
 	// The server's clock may be faster than that of a lock's holder.
 	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
 }
@@ -51,8 +65,13 @@ func (p *Pool) greetGuard(l *link) error {
 	case l.cluster:
 		return fmt.Errorf("%w on a Redis Cluster, where locks move between servers", errNoGuard)
 	}
-	command, args := l.encode(&Call{Script: p.guard().Check()})
+	check := Call{Script: p.guard().Check()}
+	command, args := l.encode(&check)
 	reply, err := l.do(command, args...)
+	if check.withSource = refusal.Of(err) == refusal.NoScript; check.withSource { // The link has loaded no scripts.
+		command, args = l.encode(&check)
+		reply, err = l.do(command, args...)
+	}
 	if isReply(err) {
 		return nil // each grant gets the same refusal, while releases may still work
 	} else if err != nil {
@@ -89,7 +108,7 @@ func (p *Pool) notePauseLocked(left time.Duration) time.Duration {
 		return 0
 	}
 	end := p.config.Clock.Elapsed() + left
-	if p.pauseEnd == 0 || end > p.pauseEnd+verifiedFor { // less than that is the jitter of replies
+	if p.pauseEnd == 0 || end > p.pauseEnd+follow.ProofLasts { // less than that is the jitter of replies
 		p.reportLocked(Change{Kind: Quarantined, For: left, Err: &PausedError{left}})
 	}
 	p.pauseEnd = end

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"hash/fnv"
 	"io"
@@ -36,13 +37,53 @@ const hashSize = 40
 // clusterEnabled is in the INFO of some services that call their mode standalone.
 const clusterEnabled = "cluster_enabled:1\r\n"
 
-// handshake loads the scripts and reads the server's identity, in one round trip.
-func (l *link) handshake(guard bool) error {
-	var err error
-	needed := slices.DeleteFunc(slices.Clone(scripts.All()), func(s *scripts.Script) bool { return !s.Needed(guard) })
-	for _, script := range needed {
+func (p *Pool) neededScripts() []*scripts.Script {
+	return slices.DeleteFunc(slices.Clone(scripts.All()), func(s *scripts.Script) bool { return !s.Needed(p.config.FailoverGuard > 0) })
+}
+
+// loadScripts loads the scripts on a link that has had its handshake without them.
+func (p *Pool) loadScripts(ctx context.Context, l *link) error {
+	if clear(l.hashes[:]); errors.Is(l.identity.Err, errKeyless) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
+	defer cancel()
+	stop, needed := context.AfterFunc(ctx, l.cut), p.neededScripts()
+	err := cmp.Or(l.sendScripts(needed), l.conn.Flush(), l.wire.flush())
+	for i := 0; err == nil && i < len(needed); i++ {
+		hash, refused := redis.String(l.conn.ReceiveWithTimeout(0))
+		err = l.loaded(needed[i], hash, refused)
+	}
+	if !stop() {
+		err = cmp.Or(err, ctx.Err())
+	}
+	if err != nil {
+		return p.blame(l.endpoint, p.dialError(ctx, err))
+	}
+	return nil
+}
+
+func (l *link) sendScripts(load []*scripts.Script) (err error) {
+	for _, script := range load {
 		err = cmp.Or(err, l.conn.Send("SCRIPT", "LOAD", script.Source))
 	}
+	return err
+}
+
+// loaded takes the reply to SCRIPT LOAD. A server without that command gets the source with each call.
+func (l *link) loaded(script *scripts.Script, hash string, err error) error {
+	if kind := refusal.Of(err); kind == refusal.Forbidden || kind == refusal.UnknownCommand {
+		return nil
+	}
+	if err == nil && len(hash) == hashSize {
+		l.hashes[script.Index] = hash
+	}
+	return err
+}
+
+// handshake loads scripts and reads the server's identity, in one round trip.
+func (l *link) handshake(needed []*scripts.Script) error {
+	err := l.sendScripts(needed)
 	err = cmp.Or(err, l.conn.Send("DBSIZE"), l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
 	if err != nil && l.wire != nil { // the reason may have come before; after a write of its own, redigo closes the connection
 		_, reason := l.conn.ReceiveWithTimeout(0)
@@ -73,12 +114,8 @@ func (l *link) handshake(guard bool) error {
 			l.identity, l.cluster = parseIdentity(text, err), strings.Contains(text, "_mode:cluster\r\n") || strings.Contains(text, clusterEnabled)
 			l.configurable = strings.Contains(text, "config_file:") && strings.Contains(text, "role:")
 			l.replica.Store(strings.Contains(text, "role:slave"))
-		case err == nil && len(text) == hashSize:
-			l.hashes[needed[i].Index] = text
-		case err == nil, kind == refusal.Forbidden, kind == refusal.UnknownCommand:
-			// Without SCRIPT LOAD the source itself is sent, always.
 		default:
-			refused = cmp.Or(refused, err)
+			refused = cmp.Or(refused, l.loaded(needed[i], text, err))
 		}
 	}
 	return refused

@@ -3,7 +3,10 @@ package pool
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/follow"
 )
 
 // Pauses between two attempts to reach a suspect node: the first, and the longest, before randomisation.
@@ -19,7 +22,7 @@ func (p *Pool) run() {
 		l, err := p.nextLink()
 		if p.connected(l, err) {
 			p.read(l)
-			if p.config.Clock.Elapsed()-l.since >= maxPause {
+			if p.config.Clock.Elapsed()-l.since >= follow.Settled {
 				next = minPause // it worked for a while
 			}
 		}
@@ -29,6 +32,9 @@ func (p *Pool) run() {
 		}
 	}
 }
+
+// jittered returns between half of d and d, so that many clients do not act at once.
+func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
 // sleep returns false if ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -66,11 +72,10 @@ func (p *Pool) connected(l *link, err error) bool {
 		}
 	}
 	l.since = p.config.Clock.Elapsed()
-	l.schedule = p.newSchedule(l.since)
 	p.setHealthLocked(nil)
 	p.identifyLocked(l)
 	p.window.reconnected()
-	p.watchSilenceLocked(l)
+	p.followLocked(l)
 	p.startWriterLocked()
 	p.mu.Unlock()
 	return true
@@ -100,7 +105,7 @@ func (p *Pool) Reconnect() {
 
 // broken ends a link that failed. Calls that wait are sent on the next one, unless the node becomes suspect.
 func (p *Pool) broken(l *link, cause error) {
-	cause = normalise(cause)
+	cause = p.blame(l.endpoint, normalise(cause))
 	p.mu.Lock()
 	if p.link != l {
 		p.mu.Unlock()
@@ -108,7 +113,7 @@ func (p *Pool) broken(l *link, cause error) {
 	}
 	var never deliveries
 	// If the connection worked or lasted, the server probably restarts, or closes idle ones: connect at once.
-	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= maxPause
+	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= follow.Settled
 	if served && !errors.Is(cause, ErrTimeout) {
 		p.abandonLocked(cause)
 	} else {

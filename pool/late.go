@@ -115,10 +115,8 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 	l, due, cause := p.link, p.waiting.takeDue(now), ErrOverloaded
-	if l.leaving {
-		cause = errConnectTimeout
-	} else if len(due) > 0 && !p.verifiedLocked(l, &due[0]) {
-		cause = errUnverified
+	if len(due) > 0 {
+		cause = p.heldBackLocked(&due[0])
 	}
 	p.startWriterLocked() // the calls that were due may have held others back
 	flight := p.flight.all()
@@ -135,9 +133,10 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		}
 	}
 	if l.late > 0 {
-		cause = suspectError(ErrTimeout)
+		silent := p.blame(l.endpoint, ErrTimeout)
+		cause = suspectError(silent)
 		if p.state == Up {
-			p.setHealthLocked(ErrTimeout)
+			p.setHealthLocked(silent)
 			p.window.shrink(now, p.flight.len())
 			due = append(due, p.waiting[acquisitions].take()...)
 		}

@@ -18,6 +18,9 @@ import (
 // connection. It suits a source that renews its tokens five minutes before they expire.
 const credentialsEvery = 4 * time.Minute
 
+// maxLoginPause is the longest pause after the server has refused renewed credentials.
+const maxLoginPause = 30 * time.Second
+
 // login is how a connection has logged in.
 type login struct {
 	source     guide.Access
@@ -91,7 +94,7 @@ func (p *Pool) stayLoggedIn(in login) (stop func()) {
 			if <-done == nil {
 				in, pause = next, minPause
 			} else {
-				pause = min(max(2*pause, maxPause), probeEvery) // The old login holds meanwhile.
+				pause = min(max(2*pause, maxPause), maxLoginPause) // The old login holds meanwhile.
 			}
 		}
 	})

@@ -36,7 +36,7 @@ func emptyScript(key string) []any {
 // for a proxy's has no run id, so that its server could vote twice. So a proxy must run a script and
 // then hang up at the handshake on several connections in a row, or on one if it has done so before.
 // Each link finds that out anew, so that a wrong conclusion does not last.
-func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
+func (p *Pool) dialGreeted(ctx context.Context, load []*scripts.Script) (*link, error) {
 	confirmations := 4
 	if errors.Is(p.Stat().Identity.Err, errKeyless) {
 		confirmations = 1
@@ -49,7 +49,7 @@ func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 					return err
 				}
 			}
-			suspected, err = p.hangsUpAtHandshake(l)
+			suspected, err = l.hangsUpAtHandshake(load)
 			return err
 		})
 		if !suspected {
@@ -64,9 +64,9 @@ func (p *Pool) dialGreeted(ctx context.Context) (*link, error) {
 
 // hangsUpAtHandshake does the handshake, and reports whether the server hung up without a word. One
 // that has begun to reply knows the commands, and its connection has merely broken.
-func (p *Pool) hangsUpAtHandshake(l *link) (bool, error) {
+func (l *link) hangsUpAtHandshake(load []*scripts.Script) (bool, error) {
 	before := l.wire.received()
-	err := l.handshake(p.config.FailoverGuard > 0)
+	err := l.handshake(load)
 	return hungUp(err) && l.wire.received() == before, err
 }
 
@@ -82,7 +82,7 @@ func (p *Pool) dialAnd(ctx context.Context, greet func(*link) error) (*link, err
 	l.wire.gather()
 	if err := greet(l); err != nil {
 		l.cut()
-		return nil, p.dialError(ctx, err)
+		return nil, p.blame(l.endpoint, p.dialError(ctx, err))
 	}
 	return l, nil
 }

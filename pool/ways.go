@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -32,6 +31,7 @@ func (p *Pool) dialLink(ctx context.Context) (*link, error) {
 	limit := connectTimeouts * p.config.Timeout
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	p.dialling.Store(nil)
 	to, err := p.locate(ctx)
 	if err != nil {
 		return nil, err
@@ -44,13 +44,13 @@ func (p *Pool) dialLink(ctx context.Context) (*link, error) {
 	for _, way := range ways {
 		l, err := p.dialWay(ctx, way, last.name, limit/time.Duration(len(ways)))
 		if err == nil {
-			l.destination = to
+			l.destination, l.endpoint = to, way.Endpoint
 			return l, nil
 		}
-		if len(ways) == 1 || errors.Is(err, ErrClosed) {
+		if err = p.blame(way.Endpoint, err); len(ways) == 1 || errors.Is(err, ErrClosed) {
 			return nil, err
 		}
-		failures = append(failures, fmt.Errorf("at %s: %w", way.Endpoint, err))
+		failures = append(failures, err)
 	}
 	if slices.ContainsFunc(failures, func(err error) bool { return !Permanent(err) }) {
 		return nil, refusal.Transient(errtext.Join(failures))
@@ -79,6 +79,7 @@ func (p *Pool) dialWay(ctx context.Context, way topology.Way, name string, limit
 	if !slices.Contains(way.Names, name) {
 		name = cmp.Or(way.Names...)
 	}
+	p.dialling.Store(&way.Endpoint)
 	at := arrival{way.Endpoint, name}
 	l, err := p.dialAt(ctx, at)
 	if mismatch := (x509.HostnameError{}); errors.As(err, &mismatch) && p.config.TLS != nil && p.config.TLS.ServerName == "" {
@@ -130,19 +131,24 @@ func (l *link) admit(ctx context.Context, s topology.Server) error {
 	if l.destination.Admit == nil {
 		return nil
 	}
-	if l.identity.Server != 0 {
-		s.RunID, s.Uptime = l.identity.RunID, l.identity.Uptime
-	}
-	if err := l.destination.Admit(ctx, s); err != nil {
+	if err := l.destination.Admit(ctx, l.shown(s, 0)); err != nil {
 		return refusal.Transient(err)
 	}
 	return nil
 }
 
+// shown adds to s who the server of the link is, so long after its handshake.
+func (l *link) shown(s topology.Server, age time.Duration) topology.Server {
+	if l.identity.Server != 0 {
+		s.RunID, s.Uptime = l.identity.RunID, l.identity.Uptime+age
+	}
+	return s
+}
+
 // remoteAddr returns what [Config.Moved] is told of the link.
 func (l *link) remoteAddr() net.Addr {
-	if l.destination.Remote != nil || l.wire == nil {
-		return l.destination.Remote
+	if l.wire == nil {
+		return nil
 	}
 	return l.wire.RemoteAddr()
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"runtime"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -21,18 +22,18 @@ func (p *Pool) becomeWriterLocked() *link {
 	return l
 }
 
-// sendableLocked reports whether the next call may be sent on l now. If a guard holds it back, it
-// starts the verification that the call waits for.
+// sendableLocked reports whether the next call may be sent on l now. If a guard holds it back, the
+// policy is told to get the proof that the call waits for.
 func (p *Pool) sendableLocked(l *link) bool {
 	next := p.waiting.peek()
-	switch {
-	case next == nil, p.link != l, l.pauses > 0, l.leaving && next.acquires():
-		return false
-	case !p.verifiedLocked(l, next):
-		p.verifyLocked(l)
+	if next == nil || p.link != l {
 		return false
 	}
-	return p.flight.len() < p.window.room(&p.waiting)
+	permit := p.follower.MaySend(next.follow())
+	if permit == follow.Unproven {
+		p.handleLocked(l, follow.Event{Kind: follow.Blocked, Call: next.follow()})
+	}
+	return permit == follow.Send && p.flight.len() < p.window.room(&p.waiting)
 }
 
 // roomLocked reports whether what is waiting can be written to l without blocking.

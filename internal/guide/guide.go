@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/topology"
 )
@@ -25,8 +26,9 @@ type Destination struct {
 	Ways []topology.Way
 	// Admit, unless it is nil, returns an error if the server that was reached must carry no locks.
 	Admit func(context.Context, topology.Server) error
-	// Remote, unless it is nil, is given to pool.Config.Moved as the connection's remote address.
-	Remote net.Addr
+	// Judge, unless it is nil, asks witnesses whether that server is still the one that is meant. It
+	// takes the place of pool.Config.Moved.
+	Judge func(context.Context, topology.Server) (follow.Answer, error)
 }
 
 // Access replaces the fields of the same names in pool.Config, and the login in its address.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -29,7 +28,7 @@ func (n *cluster) admit(ctx context.Context, endpoint string, s topology.Server)
 	defer n.mu.Unlock()
 	now, before := n.clock.Elapsed(), n.view.Map()
 	if err := n.view.Admit(endpoint, s, now); err != nil {
-		return fmt.Errorf("%s: %w", endpoint, err)
+		return err
 	}
 	if len(before.Ranges) == 0 {
 		n.assignLocked()

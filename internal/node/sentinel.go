@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/topology"
@@ -48,7 +49,7 @@ func newGroup(c pool.Config, name string, sentinels []pool.Config) (Node, error)
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext
 	}
-	c.Moved, guide.Of(&c).Locate = g.moved, g.locate
+	guide.Of(&c).Locate = g.locate
 	var err error
 	if g.Pool, err = pool.New(c); err != nil {
 		return nil, err
@@ -66,37 +67,29 @@ func (g *group) Close() error {
 	return err
 }
 
-// followed is the master for which a connection was opened. The pool keeps it as the connection's
-// remote address.
-type followed struct {
-	topology.Master
-	at time.Duration // about when the server has told its uptime
-}
-
-func (*followed) Network() string  { return "tcp" }
-func (f *followed) String() string { return f.Ways()[0].Endpoint }
-
 func (g *group) locate(ctx context.Context, _ string) (guide.Destination, error) {
 	m, err := g.poll(ctx)
 	if err != nil {
 		return guide.Destination{}, err
 	}
-	remote := &followed{Master: m}
-	admit := func(_ context.Context, s topology.Server) error {
-		remote.at = g.clock.Elapsed()
-		return m.Admit(s)
-	}
-	return guide.Destination{Ways: m.Ways(), Admit: admit, Remote: remote}, nil
+	return guide.Destination{
+		Ways:  m.Ways(),
+		Admit: func(_ context.Context, s topology.Server) error { return m.Admit(s) },
+		Judge: func(ctx context.Context, s topology.Server) (follow.Answer, error) { return g.judge(ctx, m, s) },
+	}, nil
 }
 
-func (g *group) moved(ctx context.Context, id pool.Identity, remote net.Addr) bool {
-	old := remote.(*followed)
-	var s topology.Server
-	if id.Server != 0 {
-		s = topology.Server{RunID: id.RunID, Uptime: id.Uptime + g.clock.Elapsed() - old.at}
+// judge asks about the server s, which a connection has reached as the master old.
+func (g *group) judge(ctx context.Context, old topology.Master, s topology.Server) (follow.Answer, error) {
+	switch m, err := g.poll(ctx); {
+	case err != nil:
+		return follow.Unmoved, err
+	case m.Replaces(old, s):
+		return follow.Moved, nil
+	case m.Vouches(s):
+		return follow.Vouched, nil
 	}
-	m, err := g.poll(ctx)
-	return err == nil && m.Replaces(old.Master, s)
+	return follow.Unmoved, nil
 }
 
 // poll asks the Sentinels for their master. It uses no answer from before the call.

@@ -17,6 +17,8 @@
 //     group which was set up anew is followed.
 //   - Identity. Two Sentinels name the same server if they give the same address or the same run id.
 //     A server is refused if it has another run id, and was running when they read theirs.
+//   - Vouching. A majority that gives a server's run id and an IP address spares the failover guard
+//     a new connection.
 //
 // The rules for a [Cluster] are:
 //

@@ -236,3 +236,12 @@ func TestALoopbackMasterIsSoughtAtItsSentinelFirst(t *testing.T) {
 	ways := master(1, topology.Claim{Endpoint: "127.0.0.1:9"}).Ways()
 	assert.Equal(t, []topology.Way{{Endpoint: "a:9"}, {Endpoint: "127.0.0.1:9"}}, ways)
 }
+
+func TestOnlyAMajorityThatNamesARunIDAtAnIPAddressVouches(t *testing.T) {
+	s, claim := topology.Server{RunID: "r"}, topology.Claim{Endpoint: "10.0.0.1:1", RunID: "r"}
+	assert.True(t, master(2, claim).Vouches(s))
+	assert.False(t, master(1, claim).Vouches(s))
+	assert.False(t, master(2, claim).Vouches(topology.Server{RunID: "other"}))
+	assert.False(t, master(2, topology.Claim{Endpoint: "10.0.0.1:1"}).Vouches(topology.Server{}))
+	assert.False(t, master(2, topology.Claim{Endpoint: "name:1", RunID: "r"}).Vouches(s))
+}

@@ -55,6 +55,14 @@ func (m Master) is(s Server) bool {
 	return s.RunID != "" && slices.ContainsFunc(m.claims, func(c Claim) bool { return c.RunID == s.RunID })
 }
 
+// Vouches reports whether a majority has named the very server s, so that a new connection would
+// lead there, too. A host name does not do: it may move to a new server while the Sentinels still
+// show the run id of the old one.
+func (m Master) Vouches(s Server) bool {
+	doubtful := func(c Claim) bool { return c.RunID != s.RunID || isName(hostOf(c.Endpoint)) }
+	return m.majority && s.RunID != "" && !slices.ContainsFunc(m.claims, doubtful)
+}
+
 // Admit returns an error if the master's address has led to another server than the Sentinels see.
 func (m Master) Admit(s Server) error {
 	const rounding = 2 * time.Second // An uptime is the difference of two times in whole seconds.

@@ -1,0 +1,179 @@
+package follow
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+const (
+	// ProofLasts is for how long the failover guard relies on a proof. It counts from before the dial
+	// or the question, and applies to calls that begin within it: a lock's validity also counts from
+	// there, so it does not matter when the call is sent or executed.
+	ProofLasts = time.Second
+	// Settled is the age from which a connection is no longer a recent attempt to reach the server.
+	Settled = 500 * time.Millisecond
+
+	askEvery   = 500 * time.Millisecond
+	probeEvery = 30 * time.Second // at most; the least is half of it
+	longIdle   = 10 * time.Second
+)
+
+// Policy follows the address of one pool. It is not safe for concurrent use.
+type Policy struct {
+	Settings
+
+	conn connection
+
+	// These outlive connections, since a futile check may end with a new one.
+	checks       int // how many were begun
+	moves, cures backoff
+	falseAlarm   bool // the last check for a move has found no other master
+}
+
+// connection is the state of the connection in use.
+type connection struct {
+	Connection
+	since, usedAt  time.Duration
+	askAt, probeAt time.Duration
+
+	question question
+	check    check
+	proof    proof
+	silence  silence
+}
+
+// Connect starts over with a connection. Results for earlier ones must not be reported any more.
+func (p *Policy) Connect(c Connection, v View) {
+	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, askAt: v.Now + askEvery}
+	p.conn.proof = proof{at: c.DialledAt, byWitnesses: c.Vouchable}
+	p.scheduleProbe(v.Now)
+	p.watch(v)
+}
+
+// Passes notes a call and returns true if it needs no [Used] event. That is the usual case, and
+// spares the caller a look at the clock.
+func (p *Policy) Passes(c Call) bool {
+	conn := &p.conn
+	if p.probeDue(c.Began) || p.askDue(c.Began) || p.proofDue(c) || conn.silence.state == unwatched {
+		return false
+	}
+	conn.usedAt = max(conn.usedAt, c.Began)
+	return true
+}
+
+// Handle takes an event of the connection in use.
+func (p *Policy) Handle(e Event, v View) (a Action) {
+	switch e.Kind {
+	case Used:
+		p.used(&a, e.Call, v)
+	case Blocked:
+		p.prove(&a, e.Call, v)
+	case Refused:
+		p.refused(&a, e.Call, e.Refusal, v)
+	case Announced:
+		p.announced(&a, v)
+	case Answered:
+		p.answered(&a, e.Answer, e.Err, v)
+	case Checked:
+		p.checked(&a, e, v)
+	case Drained:
+		p.drained(&a, v)
+	case Tested:
+		p.tested(e.Err == nil, v)
+	case Woke:
+		p.woke(&a, v)
+	}
+	return a
+}
+
+func (p *Policy) used(a *Action, c Call, v View) {
+	if p.probeDue(c.Began) {
+		p.probe(a, c.Began-p.conn.usedAt, v)
+	}
+	if p.askDue(c.Began) {
+		p.ask(a, c.Began >= p.conn.askAt+askEvery, v)
+	}
+	if p.proofDue(c) {
+		p.prove(a, c, v)
+	}
+	p.conn.usedAt = max(p.conn.usedAt, c.Began)
+	p.watch(v)
+}
+
+func (p *Policy) woke(a *Action, v View) {
+	for _, until := range p.conn.waits() {
+		if *until <= v.Now {
+			*until = 0
+		}
+	}
+	p.look(a, v)
+}
+
+// waits returns the ends of the waits. Each is 0 unless it is in force.
+func (c *connection) waits() [3]*time.Duration {
+	return [...]*time.Duration{&c.question.holdUntil, &c.check.holdUntil, &c.proof.retryAt}
+}
+
+// WakeAt returns when the policy next needs a [Woke] event, or 0 if it needs none.
+func (p *Policy) WakeAt() time.Duration {
+	next := p.conn.silence.lookAt
+	for _, until := range p.conn.waits() {
+		if *until != 0 && (next == 0 || *until < next) {
+			next = *until
+		}
+	}
+	return next
+}
+
+// Holds reports whether all calls wait.
+func (p *Policy) Holds() bool {
+	return p.conn.question.holdUntil != 0 || p.conn.check.holdUntil != 0 || p.conn.check.phase == draining
+}
+
+// MaySend says whether a call may go to the server of the connection.
+func (p *Policy) MaySend(c Call) Permit {
+	switch {
+	case p.conn.check.causes&move != 0 && c.Effect == scripts.Grants:
+		return Leaving
+	case !p.proven(c):
+		return Unproven
+	case p.Holds():
+		return Held
+	}
+	return Send
+}
+
+// holdUntil returns when calls stop waiting for a question or a check that begins now.
+func (p *Policy) holdUntil(v View) time.Duration {
+	const (
+		setup      = 250 * time.Millisecond // ample for resolving a name, TLS and credentials
+		roundTrips = 4                      // of TCP, TLS and the handshake
+	)
+	return v.Now + max(min(setup+roundTrips*v.RoundTrip, p.Timeout/2-v.RoundTrip), 1)
+}
+
+// jittered returns between half of d and d, so that many clients do not act at once.
+func (s *Settings) jittered(d time.Duration) time.Duration { return d/2 + s.Random(d/2+1) }
+
+// backoff spaces out attempts that may be futile. The zero value allows one at once.
+type backoff struct {
+	last, pause time.Duration
+}
+
+// firstPause is the pause of a backoff after its first attempt, before jitter.
+const firstPause = 500 * time.Millisecond
+
+// allow reports whether an attempt may be made now, and counts it. The pause doubles with each
+// attempt, but this caller waits no longer than longest. It starts over after a quiet time.
+func (s *Settings) allow(b *backoff, now, longest time.Duration) bool {
+	since := now - b.last
+	if since < min(b.pause, longest) {
+		return false
+	}
+	if since > 2*probeEvery {
+		b.pause = 0
+	}
+	b.last, b.pause = now, min(max(2*b.pause, s.jittered(firstPause)), s.jittered(probeEvery))
+	return true
+}

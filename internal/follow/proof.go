@@ -1,0 +1,87 @@
+package follow
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// The pauses after attempts to get a proof have failed: the first and the longest, before jitter.
+const minProofPause, maxProofPause = 25 * time.Millisecond, 500 * time.Millisecond
+
+// proof is what the guards know of whether the address still leads to the server of the connection.
+type proof struct {
+	at          time.Duration // it did so at this time, or later
+	byWitnesses bool          // a question is likely to renew the proof, so that no check is needed
+	awaited     int           // no key is set until this check, or a later one, has reached the server; 0: none
+
+	failure        error // of the latest attempt to renew it
+	pause, retryAt time.Duration
+}
+
+// Failure returns why the latest question or check has brought no proof. It is nil if none has failed
+// since the last proof.
+func (p *Policy) Failure() error { return p.conn.proof.failure }
+
+// AwaitsWitnesses reports whether the next proof is expected from a question, and not from a check.
+func (p *Policy) AwaitsWitnesses() bool {
+	return p.conn.proof.byWitnesses && p.conn.check.phase == unchecked
+}
+
+func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 }
+
+func (p *Policy) awaitsCheck(c Call) bool {
+	return p.conn.proof.awaited != 0 && (c.Effect == scripts.Grants || c.Effect == scripts.Restores)
+}
+
+func (p *Policy) proven(c Call) bool {
+	return !p.awaitsCheck(c) && (!p.needsProof(c) || c.Began <= p.conn.proof.at+ProofLasts)
+}
+
+// proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
+func (p *Policy) proofDue(c Call) bool {
+	conn := &p.conn
+	underWay := conn.check.phase != unchecked || conn.proof.byWitnesses && conn.question.phase != unasked
+	return p.needsProof(c) && c.Began >= conn.proof.at+ProofLasts/2 && conn.proof.retryAt == 0 && !underWay
+}
+
+// prove gets the proof that a call needs, unless that is under way or backing off.
+func (p *Policy) prove(a *Action, call Call, v View) {
+	conn, c := &p.conn, &p.conn.check
+	switch {
+	case conn.proof.retryAt != 0, c.causes&lackOfProof != 0:
+	case c.phase != unchecked && c.number >= conn.proof.awaited && call.Began <= c.began+ProofLasts:
+		c.causes |= lackOfProof // The running check is recent enough.
+	case !conn.proof.byWitnesses || p.awaitsCheck(call):
+		p.startCheck(a, lackOfProof, ifDifferent, 0, v)
+	case conn.question.phase == unasked:
+		p.ask(a, false, v)
+	}
+}
+
+func (p *Policy) scriptsLost(a *Action, v View) {
+	if p.RestartGuard {
+		p.conn.proof.awaited = p.checks + 1
+		p.prove(a, Call{v.Now, scripts.Grants}, v)
+	}
+}
+
+// reached notes that a check has led to the server of the connection.
+func (p *Policy) reached(c *check) {
+	if c.number >= p.conn.proof.awaited {
+		p.conn.proof.awaited = 0
+	}
+	p.proved(c.began)
+}
+
+func (p *Policy) proved(at time.Duration) {
+	old := p.conn.proof
+	p.conn.proof = proof{at: max(old.at, at), byWitnesses: old.byWitnesses, awaited: old.awaited}
+}
+
+func (p *Policy) disproved(why error, v View) {
+	if pr := &p.conn.proof; p.FailoverGuard || pr.awaited != 0 {
+		pr.pause = min(max(2*pr.pause, minProofPause), maxProofPause)
+		pr.failure, pr.retryAt = why, v.Now+p.jittered(pr.pause)
+	}
+}

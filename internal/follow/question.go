@@ -1,0 +1,72 @@
+package follow
+
+import "time"
+
+// question is the state of asking whether the address has moved.
+type question struct {
+	phase     questionPhase
+	began     time.Duration
+	holdUntil time.Duration
+}
+
+type questionPhase uint8
+
+const (
+	unasked questionPhase = iota
+	open
+	overtaken // an announcement has come since it began, so it is asked again
+)
+
+func (p *Policy) askDue(now time.Duration) bool {
+	return p.conn.Askable && now >= p.conn.askAt && p.conn.question.phase == unasked
+}
+
+func (p *Policy) ask(a *Action, hold bool, v View) {
+	a.Do |= Ask
+	p.conn.question = question{phase: open, began: v.Now}
+	if hold {
+		p.conn.question.holdUntil = p.holdUntil(v)
+	}
+}
+
+func (p *Policy) announced(a *Action, v View) {
+	p.moves = backoff{}
+	switch {
+	case !p.conn.Askable:
+	case p.conn.question.phase == unasked:
+		p.ask(a, true, v)
+	default:
+		p.conn.question.phase = overtaken
+	}
+}
+
+func (p *Policy) answered(a *Action, answer Answer, err error, v View) {
+	asked := p.conn.question
+	p.conn.question, p.conn.askAt = question{}, v.Now+askEvery
+	switch {
+	case err != nil:
+		p.disproved(err, v)
+	case answer == Vouched:
+		p.conn.proof.byWitnesses = true
+		p.proved(asked.began)
+	default:
+		p.conn.proof.byWitnesses = false
+	}
+	switch {
+	case answer == Moved:
+		p.moved(a, asked.holdUntil, v)
+	case asked.phase == overtaken:
+		p.ask(a, false, v)
+	}
+}
+
+// moved starts a check. Calls that have waited for the answer go on waiting, but for no longer in all.
+func (p *Policy) moved(a *Action, holdUntil time.Duration, v View) {
+	longest := firstPause
+	if p.falseAlarm {
+		longest = probeEvery
+	}
+	if p.conn.check.causes&move == 0 && p.allow(&p.moves, v.Now, longest) {
+		p.startCheck(a, move, always, holdUntil, v)
+	}
+}

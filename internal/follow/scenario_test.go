@@ -1,0 +1,138 @@
+package follow_test
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags =>
+// steps". The node timeout is 400 ms, and a random pause is as long as it can be. Settings and flags
+// of the view stay in force. Before each line the policy is woken as often as it has asked for, and
+// the steps of that come first. The event "may" only shows the permit for a call.
+type scenario struct {
+	policy follow.Policy
+	view   follow.View
+	check  int // the latest
+}
+
+// start keeps the scenario's time away from 0, which is no time.
+const start = time.Hour
+
+var (
+	kinds = map[string]follow.Kind{
+		"use": follow.Used, "blocked": follow.Blocked, "refused": follow.Refused, "announced": follow.Announced,
+		"answered": follow.Answered, "checked": follow.Checked, "drained": follow.Drained, "tested": follow.Tested,
+	}
+	effects  = map[string]scripts.Effect{"grant": scripts.Grants, "renewal": scripts.Prolongs}
+	answers  = map[string]follow.Answer{"moved": follow.Moved, "vouched": follow.Vouched}
+	findings = map[string]follow.Finding{"same": follow.SameServer, "master": follow.OtherMaster, "replica": follow.OtherReplica, "unidentified": follow.Unidentified}
+	refusals = map[string]refusal.Kind{
+		"readonly": refusal.ReadOnly, "oom": refusal.Unwritable, "noperm": refusal.Forbidden, "noscript": refusal.NoScript, "wrongtype": refusal.WrongType,
+	}
+	steps   = [...]string{"ask", "dial", "drain", "switch", "retry", "test", "drop"}
+	permits = [...]string{"send", "held", "leaving", "unproven"}
+)
+
+// choices defines a flag for each name, which sets the field to the value of that name.
+func choices[T any](f *flag.FlagSet, field *T, values map[string]T) {
+	for name, value := range values {
+		f.BoolFunc(name, "", func(string) error { *field = value; return nil })
+	}
+}
+
+func (s *scenario) handle(e follow.Event) (done []string) {
+	a := s.policy.Handle(e, s.view)
+	for i, name := range steps {
+		if a.Has(1 << i) {
+			done = append(done, name)
+		}
+	}
+	if a.Has(follow.Dial) {
+		if s.check = a.Check; !a.OnlyChecks {
+			done = append(done, "to-replace")
+		}
+	}
+	return done
+}
+
+func (s *scenario) play(t *testing.T, words []string) string {
+	at, err := time.ParseDuration(words[0])
+	require.NoError(t, err)
+	var done []string
+	for wake := s.policy.WakeAt(); wake != 0 && wake <= start+at; wake = s.policy.WakeAt() {
+		s.view.Now = wake
+		done = append(done, s.handle(follow.Event{Kind: follow.Woke})...)
+	}
+	s.view.Now = start + at
+	p, v, c := &s.policy, &s.view, follow.Connection{DialledAt: start + at}
+	e := follow.Event{Kind: kinds[words[1]], Call: follow.Call{Began: v.Now}, Check: s.check}
+
+	f := flag.NewFlagSet(words[1], flag.ContinueOnError)
+	f.BoolVar(&p.FailoverGuard, "failover-guard", p.FailoverGuard, "")
+	f.BoolVar(&p.RestartGuard, "restart-guard", p.RestartGuard, "")
+	f.BoolVar(&p.LoginChanges, "login-changes", p.LoginChanges, "")
+	f.DurationVar(&p.Lifetime, "lifetime", p.Lifetime, "")
+	f.BoolVar(&c.Askable, "askable", false, "")
+	f.BoolVar(&c.Vouchable, "vouchable", false, "")
+	f.BoolVar(&c.Anonymous, "anonymous", false, "")
+	f.IntVar(&v.InFlight, "in-flight", v.InFlight, "")
+	f.Uint64Var(&v.Replies, "replies", v.Replies, "")
+	f.BoolVar(&v.Late, "late", v.Late, "")
+	f.BoolVar(&v.Worked, "worked", v.Worked, "")
+	f.IntVar(&e.Check, "check", e.Check, "")
+	choices(f, &e.Err, map[string]error{"failed": errors.New("failed")})
+	choices(f, &e.Call.Effect, effects)
+	choices(f, &e.Answer, answers)
+	choices(f, &e.Finding, findings)
+	choices(f, &e.Refusal, refusals)
+	require.NoError(t, f.Parse(words[2:]))
+
+	switch {
+	case words[1] == "connect":
+		p.Connect(c, *v)
+	case words[1] == "may":
+		done = append(done, permits[p.MaySend(e.Call)])
+	case e.Kind != follow.Used || !p.Passes(e.Call):
+		require.Contains(t, kinds, words[1])
+		done = append(done, s.handle(e)...)
+	}
+	return strings.Join(done, " ")
+}
+
+func TestEveryRuleHoldsInItsScenarios(t *testing.T) {
+	doc, err := os.ReadFile("doc.go")
+	require.NoError(t, err)
+	rules := regexp.MustCompile(`\d\. (\w+):`).FindAllStringSubmatch(string(doc), -1)
+	files, err := filepath.Glob("testdata/*.txt")
+	require.NoError(t, err)
+	require.Len(t, rules, len(files))
+	longest := func(n time.Duration) time.Duration { return n - 1 }
+	fresh := scenario{policy: follow.Policy{Settings: follow.Settings{Timeout: 400 * time.Millisecond, Random: longest}}}
+	for _, rule := range rules {
+		t.Run(rule[1], func(t *testing.T) {
+			text, err := os.ReadFile("testdata/" + rule[1] + ".txt")
+			require.NoError(t, err)
+			s := fresh
+			for i, line := range strings.Split(string(text), "\n") {
+				if line == "" {
+					s = fresh
+				} else if !strings.HasPrefix(line, "#") {
+					event, want, _ := strings.Cut(line, " => ")
+					require.Equal(t, want, s.play(t, strings.Fields(event)), "line %d: %s", i+1, line)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,249 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/topology"
+)
+
+// This file carries out what a [follow.Policy] decides about the connection in use.
+
+// follower is the policy, and what its actions need. Pool.mu guards it.
+type follower struct {
+	follow.Policy
+	timer      *time.Timer // nil until it is first needed
+	timerAt    time.Duration
+	cancelDial context.CancelFunc // of the latest check; nil before the first
+}
+
+func newFollower(c *Config) follower {
+	return follower{Policy: follow.Policy{Settings: follow.Settings{
+		Timeout: c.Timeout, Lifetime: c.MaxLifetime, FailoverGuard: c.FailoverGuard > 0, RestartGuard: c.RestartGuard > 0,
+		LoginChanges: c.Credentials != nil || c.Redigo != nil, Random: rand.N[time.Duration],
+	}}}
+}
+
+var (
+	errSilent    = errors.New("no reply on this connection, although the node replies on a new one")
+	errReplaced  = errors.New("connection was replaced before the reply came")
+	errToReplica = errors.New("a new connection leads to a replica")
+)
+
+func (c *Call) follow() follow.Call { return follow.Call{Began: c.Began, Effect: c.Script.Effect} }
+
+func (p *Pool) viewLocked(l *link) follow.View {
+	return follow.View{
+		Now: p.config.Clock.Elapsed(), RoundTrip: p.roundTrip, Replies: l.replies,
+		InFlight: p.flight.len(), Waiting: p.waiting.len(), Late: l.late > 0, Worked: l.accepted,
+	}
+}
+
+// followLocked makes the policy start over with a link that has come into use.
+func (p *Pool) followLocked(l *link) {
+	v, witnessed := p.viewLocked(l), l.destination.Judge != nil
+	p.follower.stop()
+	p.follower.Connect(follow.Connection{
+		DialledAt: l.dialledAt, Anonymous: l.identity.Server == 0, Askable: witnessed || p.config.Moved != nil, Vouchable: witnessed,
+	}, v)
+	p.armFollowerLocked(v.Now)
+}
+
+// stop ends the timer and the dial.
+func (f *follower) stop() {
+	if f.timer != nil {
+		f.timer.Stop()
+	}
+	if f.timerAt = 0; f.cancelDial != nil {
+		f.cancelDial()
+	}
+}
+
+// handleLocked tells the policy of an event, unless l has ended, and starts what it asks for. The
+// steps Retry, Drain and Switch are left to the caller.
+func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
+	if p.link != l {
+		return follow.Action{}
+	}
+	f, v := &p.follower, p.viewLocked(l)
+	held := f.Holds()
+	a := f.Handle(e, v)
+	if held && !f.Holds() {
+		l.resumed = v.Now
+	}
+	if a.Has(follow.Ask) {
+		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(l)) })
+	}
+	if a.Has(follow.Dial) {
+		if f.cancelDial != nil {
+			f.cancelDial()
+		}
+		ctx, cancel := context.WithCancel(p.ctx)
+		f.cancelDial = cancel
+		p.wg.Go(func() { p.check(ctx, l, a) })
+	}
+	if a.Has(follow.Test) {
+		p.wg.Go(func() { p.conclude(l, follow.Event{Kind: follow.Tested, Err: p.testElsewhere()}) })
+	}
+	if a.Has(follow.Drop) {
+		cause := errSilent
+		if v.Late {
+			cause = ErrTimeout
+		}
+		p.wg.Go(func() { p.broken(l, cause) })
+	}
+	p.armFollowerLocked(v.Now)
+	return a
+}
+
+// conclude tells the policy of an event after which calls may be free to go.
+func (p *Pool) conclude(l *link, e follow.Event) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.handleLocked(l, e)
+	p.startWriterLocked()
+}
+
+func (p *Pool) armFollowerLocked(now time.Duration) {
+	f := &p.follower
+	at := f.WakeAt()
+	if at == 0 || at == f.timerAt { // A timer that is no longer needed does no harm.
+		return
+	}
+	f.timerAt = at
+	wait := max(at-now, time.Microsecond) // The clock may be slower than the timer.
+	if f.timer == nil {
+		f.timer = time.AfterFunc(wait, p.wakeFollower)
+	} else {
+		f.timer.Reset(wait)
+	}
+}
+
+func (p *Pool) wakeFollower() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.follower.timerAt = 0; p.link != nil {
+		p.handleLocked(p.link, follow.Event{Kind: follow.Woke})
+		p.startWriterLocked()
+	}
+}
+
+// Recheck makes the pool ask [Config.Moved] now, for a caller that has learnt of a failover.
+func (p *Pool) Recheck() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.link != nil {
+		p.handleLocked(p.link, follow.Event{Kind: follow.Announced})
+	}
+}
+
+// askWhetherMoved asks the witnesses that have named the server of l, or else Config.Moved.
+func (p *Pool) askWhetherMoved(l *link) follow.Event {
+	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
+	defer cancel()
+	e := follow.Event{Kind: follow.Answered}
+	if judge := l.destination.Judge; judge != nil {
+		e.Answer, e.Err = judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
+	} else if p.config.Moved(ctx, l.identity, l.remoteAddr()) {
+		e.Answer = follow.Moved
+	}
+	return e
+}
+
+// check opens a connection beside l, and lets it take over if the policy says so.
+func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
+	e := follow.Event{Kind: follow.Checked, Check: dial.Check}
+	var next *link
+	next, e.Finding, e.Err = p.compare(ctx, l, dial.OnlyChecks)
+
+	p.mu.Lock()
+	if e.Finding == follow.SameServer {
+		l.replica.Store(next.replica.Load())
+	}
+	unused := next
+	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(l, next) {
+		unused = l
+	}
+	p.startWriterLocked()
+	p.mu.Unlock()
+	if unused != nil {
+		unused.cut()
+	}
+}
+
+// compare opens a new link and says where it leads. A link that only checks loads no scripts, unless
+// it turns out to be needed.
+func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, follow.Finding, error) {
+	var beside *link
+	if onlyChecks {
+		beside = l
+	}
+	next, err := p.open(ctx, beside)
+	switch {
+	case err != nil:
+		return nil, follow.Unreachable, err
+	case next.sameServer(l):
+		return next, follow.SameServer, nil
+	case next.replica.Load():
+		return next, follow.OtherReplica, errToReplica
+	}
+	if onlyChecks {
+		if err := p.loadScripts(ctx, next); err != nil {
+			return next, follow.Unreachable, err
+		}
+	}
+	if next.identity.Server == l.identity.Server {
+		return next, follow.Unidentified, nil
+	}
+	return next, follow.OtherMaster, nil
+}
+
+// sameServer reports whether two links are known to lead to one server process. Where the run id is
+// hidden, a master's replication id will do.
+func (l *link) sameServer(other *link) bool {
+	if l.identity.Server != 0 {
+		return l.identity.Server == other.identity.Server
+	}
+	return l.replicationID != "" && l.replicationID == other.replicationID
+}
+
+// testElsewhere returns an error unless the node replies on a new connection.
+func (p *Pool) testElsewhere() error {
+	ctx, cancel := context.WithTimeout(p.ctx, (connectTimeouts+1)*p.config.Timeout)
+	defer cancel()
+	var key string // that of the oldest call, so that a proxy asks the server that is silent
+	p.mu.Lock()
+	if flight := p.flight.all(); len(flight) > 0 {
+		key = flight[0].Script.Key
+	}
+	p.mu.Unlock()
+	l, err := p.dialLink(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.cut()
+	defer context.AfterFunc(ctx, l.cut)()
+	_, err = l.conn.DoWithTimeout(p.config.Timeout, "EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
+	if isReply(err) {
+		return nil
+	}
+	return err
+}
+
+// heldBackLocked returns why a call has timed out before it could be sent on the link in use.
+func (p *Pool) heldBackLocked(c *Call) error {
+	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
+	case permit == follow.Leaving:
+		return p.connectTimeout()
+	case permit != follow.Unproven:
+		return ErrOverloaded
+	case f.Failure() != nil:
+		return unverified(f.Failure())
+	case f.AwaitsWitnesses():
+		return unverified(errLocateTimeout)
+	}
+	return unverified(p.connectTimeout())
+}
