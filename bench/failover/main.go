@@ -85,9 +85,12 @@ func play(ctx context.Context, setup accident.Setup, a accident.Accident) (cells
 	for _, o := range outcomes {
 		holders := "one"
 		if o.TwoHolders > 0 {
-			holders = "**two**"
+			holders = fmt.Sprintf("**two for %.1f s**", o.Overlap.Seconds())
 		}
-		cells = append(cells, fmt.Sprintf("%s, %.0f s", holders, o.Pause.Seconds()))
+		if pause := o.Pause.Round(time.Second); pause > 0 {
+			holders += fmt.Sprintf(", pause of %.0f s", pause.Seconds())
+		}
+		cells = append(cells, holders)
 	}
 	return cells, nil
 }

@@ -3,6 +3,7 @@ package accident
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // A Tally counts grants.
@@ -10,6 +11,8 @@ type Tally struct {
 	Grants      int
 	TwoHolders  int // made while another client held the lock
 	StaleFences int // whose fencing number was not larger than all before
+	// Overlap is the longest time for which a holder went on after its lock was granted to another.
+	Overlap time.Duration
 }
 
 // Add adds the counts of other.
@@ -17,12 +20,14 @@ func (t *Tally) Add(other Tally) {
 	t.Grants += other.Grants
 	t.TwoHolders += other.TwoHolders
 	t.StaleFences += other.StaleFences
+	t.Overlap = max(t.Overlap, other.Overlap)
 }
 
-// A judge sees the grants of one lock. It compares no times, so a slow machine can make it miss a
-// violation but not invent one.
+// A judge sees the grants of one lock. It finds violations without comparing times, so a slow
+// machine can make it miss one but not invent one.
 type judge struct {
-	name string
+	name   string
+	timing sync.WaitGroup
 
 	mu      sync.Mutex
 	holders []*Hold
@@ -40,6 +45,8 @@ func (j *judge) see(h *Hold) {
 	j.tally.Grants++
 	if len(j.holders) > 0 {
 		j.tally.TwoHolders++
+		earlier, began := j.holders[0], time.Now()
+		j.timing.Go(func() { j.timeOverlap(earlier, began) })
 	}
 	if h.Fence != 0 && h.Fence <= j.fence {
 		j.tally.StaleFences++
@@ -47,8 +54,18 @@ func (j *judge) see(h *Hold) {
 	j.holders, j.fence = append(j.holders, h), max(j.fence, h.Fence)
 }
 
-// collect returns the counts since the last call.
+func (j *judge) timeOverlap(earlier *Hold, began time.Time) {
+	for earlier.Held() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.tally.Overlap = max(j.tally.Overlap, time.Since(began))
+}
+
+// collect returns the counts since the last call. All locks must have been released.
 func (j *judge) collect() (t Tally) {
+	j.timing.Wait()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	t, j.tally = j.tally, Tally{}
