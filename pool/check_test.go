@@ -3,6 +3,7 @@ package pool_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -105,12 +106,19 @@ func TestTheGuardSaysWhyANewConnectionFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := guardable(t, nil)
+		f.opened = func(n int, conn net.Conn) bool {
+			if n > 1 {
+				_, _ = conn.Read(make([]byte, 1<<16))
+				_, _ = io.WriteString(conn, "-ERR max number of clients reached\r\n")
+				_ = conn.Close()
+			}
+			return n == 1
+		}
 		r := f.rig(t, withFailoverGuard)
 		r.mustCall(t, renew())
-		f.refuse.Store(true)
 		time.Sleep(2 * time.Second)
 		err := r.call(t, renew()).Err
-		require.ErrorContains(t, err, "could not verify the server: dial tcp: connect: connection refused")
+		require.ErrorContains(t, err, "could not verify the server: ERR max number of clients reached")
 		require.ErrorIs(t, err, pool.ErrTimeout)
 	})
 }

@@ -70,9 +70,14 @@ func (l *link) sendScripts(load []*scripts.Script) (err error) {
 	return err
 }
 
+func lacksCommand(err error) bool {
+	kind := refusal.Of(err)
+	return kind == refusal.Forbidden || kind == refusal.UnknownCommand
+}
+
 // loaded takes the reply to SCRIPT LOAD. A server without that command gets the source with each call.
 func (l *link) loaded(script *scripts.Script, hash string, err error) error {
-	if kind := refusal.Of(err); kind == refusal.Forbidden || kind == refusal.UnknownCommand {
+	if lacksCommand(err) {
 		return nil
 	}
 	if err == nil && len(hash) == hashSize {
@@ -92,7 +97,7 @@ func (l *link) handshake(needed []*scripts.Script) error {
 	if err != nil {
 		return err
 	}
-	var refused error
+	var refused, lastWords error
 	sizeReply, infoReply := len(needed), len(needed)+1
 	for i := range infoReply + 1 {
 		reply, err := l.conn.ReceiveWithTimeout(0) // the caller cuts the connection when time is up
@@ -100,7 +105,10 @@ func (l *link) handshake(needed []*scripts.Script) error {
 			reply, err = l.infoBySection()
 		}
 		if err != nil && !isReply(err) {
-			return cmp.Or(refused, err) // an error that the server sent before is the reason
+			return cmp.Or(refused, lastWords, err) // an error that the server sent before is the reason
+		}
+		if i == 0 && !lacksCommand(err) {
+			lastWords = err // A server that turns a connection away says why in place of the first reply.
 		}
 		text, err := redis.String(reply, err)
 		switch kind := refusal.Of(err); {

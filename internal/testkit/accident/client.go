@@ -71,6 +71,7 @@ func Redlock(opts ...redlock.Option) Library {
 			if err != nil {
 				return nil, err
 			}
+			lock.Done() // As a program does that stops its work when the lock is lost.
 			return &Hold{
 				Held:    func() bool { return lock.Validity() > 0 },
 				Release: func() { _ = lock.Release(context.WithoutCancel(ctx)) },
