@@ -75,7 +75,7 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 		l.resumed = v.Now
 	}
 	if a.Has(follow.Ask) {
-		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(l)) })
+		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(p.ctx, l)) })
 	}
 	if a.Has(follow.Dial) {
 		if f.cancelDial != nil {
@@ -86,7 +86,7 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 		p.wg.Go(func() { p.check(ctx, l, a) })
 	}
 	if a.Has(follow.Test) {
-		p.wg.Go(func() { p.conclude(l, follow.Event{Kind: follow.Tested, Err: p.testElsewhere()}) })
+		p.wg.Go(func() { p.conclude(l, follow.Event{Kind: follow.Tested, Err: p.testElsewhere(p.ctx)}) })
 	}
 	if a.Has(follow.Drop) {
 		cause := errSilent
@@ -141,8 +141,8 @@ func (p *Pool) Recheck() {
 }
 
 // askWhetherMoved asks the witnesses that have named the server of l, or else Config.Moved.
-func (p *Pool) askWhetherMoved(l *link) follow.Event {
-	ctx, cancel := context.WithTimeout(p.ctx, connectTimeouts*p.config.Timeout)
+func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
 	e := follow.Event{Kind: follow.Answered}
 	if judge := l.destination.Judge; judge != nil {
@@ -164,7 +164,7 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 		l.replica.Store(next.replica.Load())
 	}
 	unused := next
-	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(l, next) {
+	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(ctx, l, next) {
 		unused = l
 	}
 	p.startWriterLocked()
@@ -211,8 +211,8 @@ func (l *link) sameServer(other *link) bool {
 }
 
 // testElsewhere returns an error unless the node replies on a new connection.
-func (p *Pool) testElsewhere() error {
-	ctx, cancel := context.WithTimeout(p.ctx, (connectTimeouts+1)*p.config.Timeout)
+func (p *Pool) testElsewhere(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, (connectTimeouts+1)*p.config.Timeout)
 	defer cancel()
 	var key string // that of the oldest call, so that a proxy asks the server that is silent
 	p.mu.Lock()

@@ -61,6 +61,8 @@ func (p *Pool) greetCluster(ctx context.Context, l *link) (err error) {
 	var now membership
 	if l.cluster {
 		now.slots = &s.Map
+	} else if p.address.clusterOnly && s.HidesMap && l.identity.Err != nil {
+		return fmt.Errorf("%w, as far as it shows without INFO and CLUSTER SLOTS: %w", errNoCluster, l.identity.Err)
 	} else if p.address.clusterOnly {
 		return errNoCluster // independent servers that stood in for each other would each grant the lock
 	}

@@ -9,9 +9,9 @@ import (
 // handOverLocked waits for the replies that l owes, with the mutex unlocked meanwhile, so that the
 // calls stay in order and none ends in doubt. Then it makes next the successor of l, if the policy
 // agrees, and reports whether it did. The caller cuts the other link.
-func (p *Pool) handOverLocked(l, next *link) bool {
+func (p *Pool) handOverLocked(ctx context.Context, l, next *link) bool {
 	if p.flight.len() > 0 {
-		ctx, cancel := context.WithCancel(p.ctx)
+		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		l.drained = cancel
 		p.mu.Unlock()

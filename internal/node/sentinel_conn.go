@@ -14,6 +14,10 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
+// redialAfter is the age at which the connection to a Sentinel is replaced, since its address may
+// have come to lead to another group. There is no jitter, so that all are replaced together.
+const redialAfter = 20 * time.Second
+
 // sentinel speaks to one Sentinel of a group. Only questions cause traffic.
 type sentinel struct {
 	group    *group
@@ -23,10 +27,17 @@ type sentinel struct {
 	ctx     context.Context // ends with dismiss, or with the group
 	dismiss context.CancelFunc
 
-	turn   chan struct{}      // held during a question; guards what follows
-	conn   redis.Conn         // nil without one
-	hangUp context.CancelFunc // closes conn and the subscription
-	known  *introduction      // nil until the first question on conn
+	turn      chan struct{} // held during a question; guards what follows
+	line      *line         // nil without one
+	redialAt  time.Duration
+	redialled chan *line // gets its replacement, or nil; nil unless one is being dialled
+}
+
+// line is a connection for questions, with the subscription beside it.
+type line struct {
+	conn   redis.Conn
+	hangUp context.CancelFunc // closes both
+	known  *introduction      // nil until the first question
 }
 
 func (g *group) newSentinel(endpoint string, server *pool.Pool) *sentinel {
@@ -52,15 +63,50 @@ func (s *sentinel) askInTurn(unwanted <-chan struct{}) (r topology.Report, err e
 	case <-unwanted:
 		return r, pool.ErrTimeout
 	}
-	if s.conn != nil {
+	s.redial()
+	if s.line != nil {
 		r, err = s.query(s.group.timeout / 2) // A router may have forgotten it, so leave time for another.
 	}
-	if s.conn == nil {
-		if err = s.connect(); err == nil {
-			r, err = s.query(2 * s.group.timeout) // The introduction takes a round trip, too.
+	if s.line == nil {
+		if s.line, err = s.connect(); err == nil {
+			s.redialAt = s.group.clock.Elapsed() + redialAfter
+			r, err = s.query(s.group.timeout)
 		}
 	}
 	return r, err
+}
+
+// redial replaces a line that is old. One that works stays until its replacement is ready, so a
+// resolver that fails costs no answer.
+func (s *sentinel) redial() {
+	if now := s.group.clock.Elapsed(); s.line != nil && s.redialled == nil && now >= s.redialAt {
+		redialled, done := make(chan *line, 1), make(chan struct{})
+		s.redialAt, s.redialled = now+redialAfter, redialled
+		s.group.wg.Go(func() {
+			defer close(done)
+			next, _ := s.connect() // The next redial tries again.
+			redialled <- next
+		})
+		select {
+		case <-done:
+		case <-time.After(s.group.timeout / 8):
+		}
+	}
+	select {
+	case next := <-s.redialled:
+		if s.redialled = nil; next != nil {
+			s.hangUp()
+			s.line = next
+		}
+	default:
+	}
+}
+
+func (s *sentinel) hangUp() {
+	if s.line != nil {
+		s.line.hangUp()
+		s.line = nil
+	}
 }
 
 // explained adds advice to a refusal.
@@ -76,35 +122,36 @@ func explained(err error) error {
 	}
 }
 
-func (s *sentinel) connect() error {
+func (s *sentinel) connect() (*line, error) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	conn, err := s.server.Connect(ctx)
 	if err != nil {
 		cancel()
-		return err
+		return nil, err
 	}
-	s.conn, s.hangUp, s.known = conn, cancel, nil
 	s.group.wg.Go(func() { s.listen(ctx) })
-	return nil
+	return &line{conn: conn, hangUp: cancel}, nil
 }
 
-// query asks on the open connection, and drops it unless it can serve the next question.
+// query asks on the open line, and drops it unless it can serve the next question.
 func (s *sentinel) query(timeout time.Duration) (r topology.Report, err error) {
-	timer := time.AfterFunc(timeout, s.hangUp) // The connections of a tunnel may have no deadlines.
-	if s.known == nil {
-		s.known = new(introduction)
-		*s.known, err = introduce(s.conn)
+	l := s.line
+	if l.known == nil {
+		timeout *= 2 // The introduction takes a round trip, too.
+	}
+	timer := time.AfterFunc(timeout, l.hangUp) // The connections of a tunnel may have no deadlines.
+	if l.known == nil {
+		l.known = new(introduction)
+		*l.known, err = introduce(l.conn)
 	}
 	if err == nil {
-		r, err = s.known.report(s.conn, s.group.masterName)
+		r, err = l.known.report(l.conn, s.group.masterName)
 	}
-	late := !timer.Stop()
-	if late || err != nil {
-		s.hangUp()
-		s.conn = nil
-	}
-	if late {
+	if !timer.Stop() {
 		err = pool.ErrTimeout
+	}
+	if err != nil {
+		s.hangUp()
 	}
 	return r, err
 }

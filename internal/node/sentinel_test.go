@@ -7,8 +7,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -35,6 +37,7 @@ func names(host string, epoch int) string {
 type fakeGroup struct {
 	*group
 	dials, questions atomic.Int32
+	mu               sync.Mutex // guards the replies
 }
 
 // fake returns a group whose Sentinels reply in the given order, a millisecond apart.
@@ -44,7 +47,10 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 	dial := func(_ context.Context, _, addr string) (net.Conn, error) {
 		f.dials.Add(1)
 		i, _ := strconv.Atoi(strings.TrimPrefix(addr, "s:"))
-		if replies[i-1] == dead {
+		f.mu.Lock()
+		reply := replies[i-1] // An open connection stays with the Sentinel that it has reached.
+		f.mu.Unlock()
+		if reply == dead {
 			return nil, io.ErrClosedPipe
 		}
 		client, server := net.Pipe()
@@ -56,7 +62,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 				case len(args) == 3 && args[1] == "MASTER":
 					f.questions.Add(1)
 					time.Sleep(time.Duration(i) * time.Millisecond)
-					_, _ = io.WriteString(server, replies[i-1])
+					_, _ = io.WriteString(server, reply)
 				}
 			}
 		}()
@@ -112,10 +118,28 @@ func TestSentinelsAreAskedOnDemandOverKeptConnections(t *testing.T) {
 		for range 5 {
 			_, err := f.poll(t.Context())
 			require.NoError(t, err)
-			time.Sleep(time.Hour)
+			time.Sleep(time.Second)
 		}
+		time.Sleep(time.Hour)
 		require.EqualValues(t, 3*2, f.dials.Load())
 		require.EqualValues(t, 3*5, f.questions.Load())
+	})
+}
+
+func TestSentinelsAreDialledAgainFromTimeToTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		replies := slices.Repeat([]string{names("old", 0)}, 3)
+		f := fake(t, time.Minute, replies...)
+		for _, step := range []struct{ next, want string }{{dead, "old:1"}, {names("new", 0), "old:1"}, {dead, "new:1"}} {
+			m, err := f.poll(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, step.want, m.Ways()[0].Endpoint)
+			time.Sleep(redialAfter)
+			f.mu.Lock()
+			copy(replies, slices.Repeat([]string{step.next}, 3))
+			f.mu.Unlock()
+		}
 	})
 }
 

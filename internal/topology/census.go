@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -33,6 +34,7 @@ type Census struct {
 
 	cluster *Cluster
 	answers map[string]testimony
+	left    members // those of ours that have answered as servers without slots
 }
 
 type testimony struct {
@@ -46,7 +48,8 @@ func (c *Cluster) Doubts(endpoint string, s Server, now time.Duration) bool {
 	if !c.known() {
 		return len(c.listed) > 1 && !s.HidesMap
 	}
-	return c.Judge(endpoint, s) != nil && (slices.Contains(c.masters(), endpoint) || now >= c.censusAt+troubleCensusEvery)
+	last, doubted := c.doubtedAt[endpoint]
+	return c.Judge(endpoint, s) != nil && (!doubted || now >= last+troubleCensusEvery || slices.Contains(c.masters(), endpoint))
 }
 
 // CensusDue reports whether a cluster that is in use needs a census without a particular doubt.
@@ -71,16 +74,28 @@ func (c *Cluster) Census(now time.Duration, troubled Troubled) *Census {
 	}
 	others := append(fit, unfit...)
 	witnesses := slices.Concat(c.voters(), others[:min(len(others), censusMembers)])
-	return &Census{Witnesses: witnesses, cluster: c, answers: map[string]testimony{}}
+	return &Census{Witnesses: witnesses, cluster: c, answers: map[string]testimony{}, left: members{}}
 }
 
 func (c *Cluster) voters() []string { return c.listed[:min(len(c.listed), maxWitnesses)] }
 
 // Add takes the answer of the server at an endpoint, which need not be one of the witnesses.
 func (s *Census) Add(endpoint string, server Server) {
-	s.cluster.noteNode(endpoint, server)
+	c := s.cluster
+	c.noteNode(endpoint, server)
+	maps.DeleteFunc(c.doubtedAt, func(_ string, at time.Duration) bool { return c.censusAt >= at+troubleCensusEvery })
+	if c.Judge(endpoint, server) != nil {
+		c.doubtedAt[endpoint] = c.censusAt
+	}
+	if server.Clustered && !server.hasMap() && !server.HidesMap {
+		for _, id := range []string{server.NodeID, c.current.MemberAt(endpoint).ID} {
+			if c.members[id] {
+				s.left[id] = true
+			}
+		}
+	}
 	// With several addresses, independent servers that stood in for each other would each grant the lock.
-	if server.hasMap() || !server.Clustered && !server.HidesMap && s.cluster.listsOnly(endpoint) {
+	if server.hasMap() || !server.Clustered && !server.HidesMap && c.listsOnly(endpoint) {
 		s.answers[endpoint] = testimony{server, endpoint, membersOf(server.Map)}
 	}
 }
@@ -150,15 +165,15 @@ func (s *Census) elect() (best testimony, votes int) {
 	return best, votes
 }
 
-// heir returns the map that continues ours best. One that has less than half of our members needs a
-// listed address, or it may be that of a server which has left.
+// heir returns the map that continues ours best. One that has less than half of the members that
+// have not been reset needs a listed address, or it may be that of a server which has left.
 func (s *Census) heir(troubled Troubled) (best testimony, ok bool) {
 	type merit struct{ ours, healthy, shared int }
 	var most merit
 	known := s.cluster.members
 	for _, t := range s.inOrder() {
 		m := merit{shared: known.sharedWith(t.members)}
-		if m.shared == 0 || 2*m.shared < len(known) && len(s.supporters(t)) == 0 {
+		if m.shared == 0 || 2*m.shared < len(known)-len(s.left) && len(s.supporters(t)) == 0 {
 			continue
 		}
 		if known.mostlyIn(t.members) {

@@ -36,13 +36,14 @@ type Cluster struct {
 	informant  string    // who has given the latest map
 	redirects  []string  // where members have sent us, while there is no map
 
-	turn     int // rotates the witnesses
-	censusAt time.Duration
+	turn      int // rotates the witnesses
+	censusAt  time.Duration
+	doubtedAt map[string]time.Duration // when the server at an endpoint has last caused a census
 }
 
 // NewCluster returns a cluster of which only the listed addresses are known. There is at least one.
 func NewCluster(listed []string) *Cluster {
-	return &Cluster{listed: listed, nodeAt: map[string]string{}}
+	return &Cluster{listed: listed, nodeAt: map[string]string{}, doubtedAt: map[string]time.Duration{}}
 }
 
 // members is the identities of the servers in a map.

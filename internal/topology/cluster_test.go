@@ -117,6 +117,7 @@ func TestTheRulesOfACensus(t *testing.T) {
 		"also to a plain server":                 {ours, []string{name}, nil, said{name: {}, b: shows(ours)}, topology.Prompt, ""},
 		"a cluster may lose half its members":    {"ad", []string{a}, []string{a}, said{d: shows("d")}, topology.Complete, "d"},
 		"and more, if a listed address agrees":   {ours, []string{b}, nil, said{b: shows("b x y")}, topology.Complete, "b x y"},
+		"or if the others have been reset":       {"a b c", []string{a, b}, nil, said{a: shows(""), b: shows(""), c: shows("c")}, topology.Complete, "c"},
 		"a failed master's successor is taken":   {ours, []string{a}, []string{a}, said{a: shows(ours), b: shows("d b c")}, topology.Prompt, "d b c"},
 		"working masters are not overruled":      {"d b c", []string{a}, nil, said{a: shows(ours)}, topology.Prompt, "d b c"},
 	} {
@@ -144,6 +145,14 @@ func TestNoListedAddressOfSeveralIsBelievedWithoutACensus(t *testing.T) {
 	assert.True(t, c.Doubts(at("a"), shows("x y"), 0))
 	require.Error(t, c.Admit(at("a"), shows("x y"), 0))
 	assert.Empty(t, shardsOf(c))
+}
+
+func TestAServerWithoutSlotsCausesACensusAtOnceButNotOften(t *testing.T) {
+	c := knowing("ad", at("a"))
+	require.True(t, c.Doubts(at("d"), shows("x"), time.Second))
+	c.Census(time.Second, troubled()).Add(at("d"), shows("x"))
+	assert.False(t, c.Doubts(at("d"), shows("x"), 2*time.Second))
+	assert.True(t, c.Doubts(at("d"), shows("x"), 10*time.Second))
 }
 
 func TestACensusIsDueForTroubleAndForNames(t *testing.T) {

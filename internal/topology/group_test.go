@@ -141,8 +141,11 @@ func TestTheRulesOfAPoll(t *testing.T) {
 			"a:1": a(topology.Claim{Endpoint: "m:1", RunID: "r"}), "b:1": b(topology.Claim{Endpoint: "m:1", RunID: "s"}),
 		}, "m:1", ""},
 		"the loopback addresses of two machines differ": {all, guarded, answers{
-			"a:1": a(topology.Claim{Endpoint: "127.0.0.1:9"}), "b:1": b(topology.Claim{Endpoint: "127.0.0.1:9"}),
+			"a:1": a(topology.Claim{Endpoint: "127.0.0.1:9", RunID: "r"}), "b:1": b(topology.Claim{Endpoint: "127.0.0.1:9", RunID: "s"}),
 		}, "", "1 of 3"},
+		"but not just because one has forgotten the run id": {all, guarded, answers{
+			"a:1": a(topology.Claim{Endpoint: "127.0.0.1:9", RunID: "r"}), "b:1": b(topology.Claim{Endpoint: "127.0.0.1:9"}),
+		}, "a:9", ""},
 	} {
 		for _, got := range inEveryOrder(test.listed, test.guard, test.said) {
 			assert.Equal(t, test.want, got.endpoint(), name)

@@ -16,8 +16,13 @@ type Claim struct {
 	located string // the endpoint as seen from here
 }
 
+// sameServer takes one loopback address from Sentinels with different hosts for one server, unless
+// their run ids or epochs differ: the hosts may be names of one machine.
 func (c Claim) sameServer(other Claim) bool {
-	return c.located == other.located || c.RunID != "" && c.RunID == other.RunID
+	if c.RunID != "" && other.RunID != "" {
+		return c.RunID == other.RunID || c.located == other.located
+	}
+	return c.located == other.located || c.Endpoint == other.Endpoint && c.Epoch == other.Epoch
 }
 
 // Master is the result of a [Poll].

@@ -39,7 +39,7 @@ func (p *Poll) Add(endpoint string, r Report, now time.Duration) {
 	if r.Err == nil && !p.group.lists(endpoint) {
 		switch {
 		case r.ID == "" && r.Process == "":
-			r = Report{Err: errAnonymous}
+			r = Report{Err: errAnonymous, Permanent: true}
 		case r.ID != "" && !slices.ContainsFunc(p.announced, func(peer Peer) bool { return peer.ID == r.ID }):
 			r = Report{Err: errOtherSentinel}
 		}
