@@ -84,7 +84,7 @@ func (s *Census) Add(endpoint string, server Server) {
 	c := s.cluster
 	c.noteNode(endpoint, server)
 	maps.DeleteFunc(c.doubtedAt, func(_ string, at time.Duration) bool { return c.censusAt >= at+troubleCensusEvery })
-	if c.Judge(endpoint, server) != nil {
+	if c.known() && c.Judge(endpoint, server) != nil {
 		c.doubtedAt[endpoint] = c.censusAt
 	}
 	if server.Clustered && !server.hasMap() && !server.HidesMap {

@@ -148,7 +148,7 @@ func TestNoListedAddressOfSeveralIsBelievedWithoutACensus(t *testing.T) {
 }
 
 func TestAServerWithoutSlotsCausesACensusAtOnceButNotOften(t *testing.T) {
-	c := knowing("ad", at("a"))
+	c := knowing("ad", at("a"), at("d"))
 	require.True(t, c.Doubts(at("d"), shows("x"), time.Second))
 	c.Census(time.Second, troubled()).Add(at("d"), shows("x"))
 	assert.False(t, c.Doubts(at("d"), shows("x"), 2*time.Second))
