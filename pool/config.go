@@ -20,17 +20,24 @@ type CredentialsFunc func(ctx context.Context) (user, password string, err error
 
 // MovedFunc reports whether a node's address has stopped leading to the server of an open connection.
 // remote is the connection's remote address, or nil if a redigo pool dialled it. The function
-// returns false if it cannot tell, and must return when its context ends.
+// returns false if it cannot tell, and should return when its context ends; see [Config].
 type MovedFunc func(ctx context.Context, server Identity, remote net.Addr) bool
 
 // Config says how to reach a node, and how to treat it. Address, Timeout, Clock and Logger are required.
+//
+// Dial, Credentials, NextCredentials, Moved, the callbacks of TLS and the dialers of Redigo should
+// return when their context ends. A call that has not returned 100 ms later is abandoned: it keeps
+// running, but neither Close nor the next attempt to connect waits for it, and a connection that it
+// still opens is closed. So calls may overlap. While 100 abandoned calls of one function are running
+// for a server, the function is not called for that server, and counts as failed. A panic counts as
+// a failure, too.
 type Config struct {
 	// Address is in one of the forms that [ParseAddress] reads. With Redigo, it is only the node's name in errors.
 	Address string
 
-	// Redigo opens the connections with its DialContext or Dial. A hung node can block Dial for long, unless it sets a
-	// [redis.DialReadTimeout]. The connections are not taken out of the redigo pool, and its limits do not apply to them.
-	// Replies are not checked for their size.
+	// Redigo opens the connections with its DialContext or Dial. These should set a
+	// [redis.DialReadTimeout], so that calls to a hung node end. The connections are not taken out of
+	// the redigo pool, and its limits do not apply to them. Replies are not checked for their size.
 	//
 	// The connections must implement [redis.ConnWithTimeout], as those that redigo dials do. A type that wraps one must
 	// pass these methods on. Close must unblock reads and writes.
@@ -39,14 +46,14 @@ type Config struct {
 	// Dial opens network connections, for instance through a tunnel; TLS is added on top. A
 	// connection must buffer 16 KiB of writes, as a socket does and [net.Pipe] does not;
 	// otherwise [Pool.Start] waits for the node to read. Its Close must unblock reads and
-	// writes. Dial must return when its context ends: Close waits for it. Default: a [net.Dialer].
+	// writes. Default: a [net.Dialer].
 	Dial DialFunc
 	// TLS encrypts every TCP connection. The server name defaults to the host of the address.
 	// VerifyConnection is told that name even if it is an IP address.
 	TLS *tls.Config
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
-	// It may take as long as connecting: four timeouts. It must return when its context ends.
+	// It may take as long as connecting: four timeouts.
 	// While a connection is open it is asked every two to four minutes, and a new result is sent with AUTH.
 	Credentials CredentialsFunc
 	// NextCredentials replaces that polling, for a source that announces renewals. It waits until there

@@ -14,7 +14,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/secret"
 )
 
 // Connecting may take this many node timeouts: TCP, TLS and the handshake are several round trips.
@@ -74,20 +73,22 @@ func (p *Pool) dialAt(ctx context.Context, at arrival) (*link, error) {
 	return l, err
 }
 
-// dialConn calls functions of the user's. It recovers from their panics, since the goroutine is ours.
+// dialConn opens the connection of a link. It recovers from panics in the methods of a connection
+// that the program has dialled, since the goroutine is ours.
 func (p *Pool) dialConn(ctx context.Context, l *link, at arrival) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("dialling panicked: %v", r)
 		}
 	}()
-	switch {
-	case p.config.Redigo == nil:
+	discard := func(c redis.Conn) { _ = c.Close() } // Nobody has used it.
+	switch redigo := p.config.Redigo; {
+	case redigo == nil:
 		l.conn.Conn, err = p.dialRedis(ctx, l, at)
-	case p.config.Redigo.DialContext != nil:
-		l.conn.Conn, err = p.config.Redigo.DialContext(ctx)
-	case p.config.Redigo.Dial != nil:
-		l.conn.Conn, err = p.config.Redigo.Dial()
+	case redigo.DialContext != nil:
+		l.conn.Conn, err = callForeign(ctx, p, foreignDial, func() (redis.Conn, error) { return redigo.DialContext(ctx) }, discard)
+	case redigo.Dial != nil:
+		l.conn.Conn, err = callForeign(ctx, p, foreignDial, redigo.Dial, discard)
 	default:
 		err = errors.New("the redigo pool has neither Dial nor DialContext")
 	}
@@ -118,17 +119,21 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 
 // dialRedis connects and logs in, as the address and the options say.
 func (p *Pool) dialRedis(ctx context.Context, l *link, at arrival) (redis.Conn, error) {
-	access := p.accessTo(at.endpoint)
+	access, err := callForeign(ctx, p, foreignAccess, func() (guide.Access, error) { return p.accessTo(at.endpoint), nil }, nil)
+	if err != nil {
+		return nil, err
+	}
 	raw, err := p.dialNet(ctx, access.Dial, at) // first: a node that is down needs no credentials
 	if err != nil {
 		return nil, err
 	}
 	l.wire = &wire{Conn: raw}
-	user, password, err := credentials(ctx, access)
-	if err != nil {
+	if err := ctx.Err(); err != nil {
+		return nil, err // The dialer has used up the time, so the credentials are not to blame.
+	}
+	if l.login, err = p.credentials(ctx, access); err != nil {
 		return nil, err
 	}
-	l.login = login{source: access, user: user, password: secret.New(password)}
 	c := redis.NewConn(l.wire, 0, 0)
 	stop := context.AfterFunc(ctx, l.wire.abort)
 	if err = l.login.send(c); err == nil && p.address.Database != 0 {
@@ -141,7 +146,9 @@ func (p *Pool) dialRedis(ctx context.Context, l *link, at arrival) (redis.Conn, 
 }
 
 func (p *Pool) dialNet(ctx context.Context, dial DialFunc, at arrival) (net.Conn, error) {
-	conn, err := dial(ctx, p.address.Network, at.endpoint)
+	conn, err := callForeign(ctx, p, foreignDial,
+		func() (net.Conn, error) { return dial(ctx, p.address.Network, at.endpoint) },
+		func(late net.Conn) { _ = late.Close() })
 	if err == nil && conn == nil {
 		err = errNoConnection
 	}
@@ -155,7 +162,9 @@ func (p *Pool) dialNet(ctx context.Context, dial DialFunc, at arrival) (net.Conn
 	p.tlsHandshakes.Add(1)
 	defer p.tlsHandshakes.Add(-1)
 	encrypted := tls.Client(conn, p.tlsConfig(conn, at))
-	if err := encrypted.HandshakeContext(ctx); err != nil {
+	// HandshakeContext waits for the callbacks of the configuration even after its context has ended.
+	handshake := func() (struct{}, error) { return struct{}{}, encrypted.HandshakeContext(ctx) }
+	if _, err := callForeign(ctx, p, foreignTLS, handshake, nil); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
 			return nil, errTLSTimeout

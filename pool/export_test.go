@@ -15,6 +15,9 @@ const (
 	MaxDepth   = maxDepth
 	MaxWaiting = maxWaiting
 
+	ForeignGrace = foreignGrace
+	MaxAbandoned = maxAbandoned
+
 	PingEvery      = pingEvery
 	ForbiddenPause = forbiddenPause
 )
@@ -22,6 +25,7 @@ const (
 var (
 	ParseIdentity = parseIdentity
 	MovedInDNS    = movedInDNS
+	CallMoved     = (*Pool).callMoved
 	Normalise     = normalise
 	ErrOversized  = errOversized
 )

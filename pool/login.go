@@ -40,24 +40,33 @@ func (in login) args() []string {
 	return []string{in.password.Reveal()}
 }
 
-// credentials returns the user and the password that are valid now.
-func credentials(ctx context.Context, source guide.Access) (user, password string, err error) {
+// anonymous reports whether there is nothing to send with AUTH.
+func (in login) anonymous() bool {
+	return in.password.Reveal() == ""
+}
+
+// credentials returns the login that is valid now.
+func (p *Pool) credentials(ctx context.Context, source guide.Access) (login, error) {
 	if source.Credentials == nil {
-		return source.User, source.Password.Reveal(), nil
+		return login{source: source, user: source.User, password: source.Password}, nil
 	}
-	if user, password, err = source.Credentials(ctx); err == nil {
-		return user, password, nil
+	in, err := callForeign(ctx, p, foreignCredentials, func() (login, error) {
+		user, password, err := source.Credentials(ctx)
+		return login{source: source, user: user, password: secret.New(password)}, err
+	}, nil)
+	if err == nil {
+		return in, nil
 	}
 	if errors.Is(err, context.Canceled) || normalise(err) == ErrTimeout { //nolint:errorlint // it is ours
 		err = errors.New(err.Error()) // callers would take it for their own
 	}
-	return "", "", fmt.Errorf("%w: %w", errNoCredentials, err)
+	return login{}, fmt.Errorf("%w: %w", errNoCredentials, err)
 }
 
 // send logs in on a new connection. Without a user it first sends the password alone, which is all
 // that some servers understand. A Redis that needs no password accepts one only with a user.
 func (in *login) send(c redis.Conn) error {
-	if in.password.Reveal() == "" {
+	if in.anonymous() {
 		return nil
 	}
 	_, first := c.Do("AUTH", redis.Args{}.AddFlat(in.args())...)
@@ -81,12 +90,13 @@ func (p *Pool) stayLoggedIn(in login) (stop func()) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	p.wg.Go(func() {
 		for pause := minPause; sleep(ctx, pause); {
-			user, password := p.nextCredentials(ctx, in)
-			if ctx.Err() != nil || password == "" || user == in.user && password == in.password.Reveal() {
+			next := p.nextCredentials(ctx, in)
+			if ctx.Err() != nil || next.anonymous() || next.user == in.user && next.password.Reveal() == in.password.Reveal() {
 				pause = maxPause
 				continue
 			}
-			next, done := login{in.source, user, secret.New(password), in.needsAUser}, make(chan error, 1)
+			next.needsAUser = in.needsAUser
+			done := make(chan error, 1)
 			p.Start(Call{
 				Script: scripts.Command("AUTH", next.args()...), Began: p.config.Clock.Elapsed(), Once: true,
 				To: ReceiverFunc(func(_ int, r Result) { done <- r.Err }),
@@ -102,16 +112,17 @@ func (p *Pool) stayLoggedIn(in login) (stop func()) {
 }
 
 // nextCredentials waits until there may be other credentials than in, and returns them. It returns
-// none if the user's function fails or panics; the next connection reports that.
-func (p *Pool) nextCredentials(ctx context.Context, in login) (user, password string) {
-	defer func() { _ = recover() }()
+// none if the program's function fails, hangs or panics; the next connection reports that.
+func (p *Pool) nextCredentials(ctx context.Context, in login) (next login) {
 	if in.source.NextCredentials != nil {
-		return in.source.NextCredentials(ctx, in.user, in.password.Reveal())
-	}
-	if sleep(ctx, jittered(credentialsEvery)) {
+		next, _ = callForeign(ctx, p, foreignNextCredentials, func() (login, error) {
+			user, password := in.source.NextCredentials(ctx, in.user, in.password.Reveal())
+			return login{source: in.source, user: user, password: secret.New(password)}, nil
+		}, nil)
+	} else if sleep(ctx, jittered(credentialsEvery)) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 		defer cancel()
-		user, password, _ = credentials(ctx, in.source)
+		next, _ = p.credentials(ctx, in.source)
 	}
-	return user, password
+	return next
 }

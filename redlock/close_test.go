@@ -315,12 +315,12 @@ func TestCloseInTheMiddleOfEverything(t *testing.T) {
 }
 
 // A redigo pool can have a Dial that nothing ends.
-func TestCloseWaitsForTheSlowestDialOnly(t *testing.T) {
+func TestCloseAbandonsTheDialsOfAllNodesAtOnce(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		pools := make([]*redis.Pool, 3)
 		for i := range pools {
 			pools[i] = &redis.Pool{Dial: func() (redis.Conn, error) {
-				time.Sleep(time.Duration(30-i) * time.Second) // so each of the others begins once more before the first has ended
+				time.Sleep(30 * time.Second)
 				return nil, errTest
 			}}
 		}
@@ -328,6 +328,7 @@ func TestCloseWaitsForTheSlowestDialOnly(t *testing.T) {
 		require.NoError(t, err)
 		_, err = l.TryAcquire(t.Context(), job)
 		require.Error(t, err)
-		assert.LessOrEqual(t, took(func() { require.NoError(t, l.Close()) }), 30*time.Second)
+		assert.LessOrEqual(t, took(func() { require.NoError(t, l.Close()) }), 100*time.Millisecond)
+		time.Sleep(30 * time.Second) // The abandoned calls must end within the bubble.
 	})
 }

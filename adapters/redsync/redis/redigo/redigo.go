@@ -28,7 +28,7 @@ type Pool interface {
 //
 // Dial with [redis.DialKeepAlive] of 15 seconds: the pool's IdleTimeout and TestOnBorrow do not
 // apply, and a router may drop idle connections. If the pool has no DialContext, also set a
-// [redis.DialReadTimeout]: a hung node could block Dial for long.
+// [redis.DialReadTimeout]: the calls of Dial to a hung node would otherwise never end.
 //
 // Its connections must implement [redis.ConnWithTimeout], as those that redigo
 // dials do; a type of your own around one has to pass these methods on. Without
