@@ -43,7 +43,7 @@ local function call_next(queue, called, age, timeout)
       receivers = redis.pcall('PUBSUB', 'NUMSUB', 'redlock:call:' .. (process or ''))[2] or receivers
     end
     if mute or receivers > 0 then
-      redis.pcall('SET', called, claimant(waiter) or '', 'PX', time)
+      redis.pcall('SET', called, claimant(waiter) or '', 'PX', string.format('%.0f', time))
       coming = time
     end
     if receivers > 0 then return coming end -- or go on: somebody who can be called may come first

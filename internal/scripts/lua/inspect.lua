@@ -23,7 +23,7 @@ if ARGV[1] then
   local star = tonumber(redis.call('ZSCORE', set, '*') or now - 1) >= now and 1 or 0
   local marker = string.find(set, ESCAPE_MARK, 1, true) and APART_MARKER or SHARED_MARKER
   return {redis.call('ZCOUNT', set, now, last - 1) - star, value ~= marker and 1 or star, now,
-    redis.call('ZRANGEBYSCORE', set, now, last - 1, 'WITHSCORES', 'LIMIT', 0, tonumber(ARGV[1]))}
+    redis.call('ZRANGEBYSCORE', set, now, last - 1, 'WITHSCORES', 'LIMIT', 0, ARGV[1])}
 end
 
 local holder, left = redis.pcall('GETRANGE', KEYS[1], 0, 256), -3

@@ -41,7 +41,7 @@ elseif left == -2 then
     coming = call_next(queue, called, 0, ARGV[3])
     if coming > 0 and string.sub(waiter, 1, 1) == '-' and redis.call('GET', called) == ours then -- it learns of it now
       coming = tonumber(ARGV[3])
-      redis.call('PEXPIRE', called, coming)
+      redis.call('PEXPIRE', called, ARGV[3])
     end
   elseif process ~= '' and waiter ~= '' and before == 0 then
     coming = -redis.call('PTTL', called)

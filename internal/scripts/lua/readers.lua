@@ -14,6 +14,12 @@
 -- an earlier version adds '*' to its set. Whatever it does, it also rewrites the marker, and that
 -- makes this version add '*' to its own.
 
+-- Redis 7.2.0 to 7.2.4 pass the Lua number 100000000 to a command as 1e+8. That is a valid score,
+-- but no integer, so every script gives a TTL or a count as a string.
+local function decimal(number)
+  return string.format('%.0f', number)
+end
+
 local key, readers, token = KEYS[1], KEYS[2], ARGV[1]
 local holder = redis.call('GET', key)
 local shared = holder and string.find(holder, SHARED_MARKER, 1, true) == 1
@@ -35,7 +41,7 @@ local function prolong(member, ttl)
   if horizon <= now + ttl then
     horizon = now + 2 * ttl
     redis.call('ZADD', readers, horizon, 'end')
-    redis.call('PEXPIRE', readers, 2 * ttl)
+    redis.call('PEXPIRE', readers, decimal(2 * ttl))
   end
 end
 
@@ -49,6 +55,6 @@ if shared and readers then
   if unlisted then
     left = math.max(redis.call('PTTL', key), 1)
     prolong('*', math.min(unlisted, left))
-    redis.call('SET', key, marker, 'PX', left)
+    redis.call('SET', key, marker, 'PX', decimal(left))
   end
 end

@@ -13,10 +13,10 @@ local own = readers and math.max(remaining(token), remaining('*')) or left
 if own < tonumber(ARGV[4] or 1) then return 0 end
 if ttl == 0 then return 1 end
 
-redis.call('PEXPIRE', key, math.max(ttl, left))
+redis.call('PEXPIRE', key, decimal(math.max(ttl, left)))
 if readers then
   prolong(token, ttl)
 else
-  redis.call('SET', key, string.format('%s %.0f', SHARED_MARKER, math.max(ttl, unlisted or 0)), 'PX', math.max(ttl, left))
+  redis.call('SET', key, string.format('%s %.0f', SHARED_MARKER, math.max(ttl, unlisted or 0)), 'PX', decimal(math.max(ttl, left)))
 end
 return 1

@@ -20,7 +20,7 @@ if writer ~= '' then
   redis.call('ZREMRANGEBYSCORE', writers, 0, now)
   if ttl > 0 then
     redis.call('ZADD', writers, now + ttl, writer)
-    redis.call('PEXPIRE', writers, ttl)
+    redis.call('PEXPIRE', writers, ARGV[2])
   end
   local holder = ttl <= 0 and redis.call('GET', KEYS[1])
   if holder ~= SHARED_MARKER and holder ~= APART_MARKER then return 0 end
@@ -36,5 +36,5 @@ for _, waiter in ipairs(redis.call('ZRANGE', queue, 0, barred and 63 or 9999)) d
     admitted, time = admitted + 1, math.max(time, tonumber(needs))
   end
 end
-if writer == '' then redis.call('SET', KEYS[4], 'readers ' .. admitted + 1, 'PX', time) end
+if writer == '' then redis.call('SET', KEYS[4], 'readers ' .. admitted + 1, 'PX', string.format('%.0f', time)) end
 return admitted

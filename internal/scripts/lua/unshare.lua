@@ -13,7 +13,7 @@ if shared then
   if redis.call('ZREM', readers, token) == 1 or remaining('*') > 0 then ours = 1 end
   local last = redis.call('ZRANGE', readers, -2, -2, 'WITHSCORES')[2]
   if last then
-    redis.call('PEXPIRE', key, math.max(last - now, 1))
+    redis.call('PEXPIRE', key, decimal(math.max(last - now, 1)))
   else
     redis.call('DEL', key, readers)
     holder = false
@@ -31,7 +31,7 @@ if admitted == 1 then
   redis.call('DEL', called)
   coming = 0
 elseif admitted then
-  redis.call('SET', called, 'readers ' .. admitted - 1, 'PX', coming)
+  redis.call('SET', called, 'readers ' .. admitted - 1, 'PX', decimal(coming))
 end
 if holder then return ours end
 if coming <= 0 then coming = call_next(KEYS[3], called, tonumber(ARGV[2]), ARGV[3]) end
