@@ -30,32 +30,50 @@ func setCredentials(node *pool.Config, o *redis.Options) {
 type subscription struct {
 	provider auth.StreamingCredentialsProvider
 
-	subscribing sync.Mutex // guards end
-	end         auth.UnsubscribeFunc
-
 	mu      sync.Mutex // guards what follows; the provider is not called under it
+	begun   int        // counts the calls of Subscribe
+	current int        // the number of the call whose subscription is kept
+	end     auth.UnsubscribeFunc
 	latest  auth.Credentials
 	renewed chan struct{} // closed and replaced when the provider sends credentials
 }
 
-func (s *subscription) credentials(context.Context) (user, password string, err error) {
-	s.subscribing.Lock()
-	defer s.subscribing.Unlock()
-	_, before := s.state()
-	now, end, err := s.provider.Subscribe(&listener{s})
+// contextProvider is auth.ContextStreamingCredentialsProvider, which go-redis has since v9.24. The
+// context bounds the call, and not the subscription.
+type contextProvider interface {
+	SubscribeWithContext(context.Context, auth.CredentialsListener) (auth.Credentials, auth.UnsubscribeFunc, error)
+}
+
+func (s *subscription) subscribe(ctx context.Context) (auth.Credentials, auth.UnsubscribeFunc, error) {
+	if provider, ok := s.provider.(contextProvider); ok {
+		return provider.SubscribeWithContext(ctx, &listener{s})
+	}
+	return s.provider.Subscribe(&listener{s})
+}
+
+// credentials subscribes anew. Calls may overlap, so that one that hangs does not hold up the next.
+// The subscription that began last is kept, whichever call returns last.
+func (s *subscription) credentials(ctx context.Context) (user, password string, err error) {
+	s.mu.Lock()
+	s.begun++
+	number, before := s.begun, s.renewed
+	s.mu.Unlock()
+	now, end, err := s.subscribe(ctx)
 	if err != nil {
 		return "", "", err
 	}
-	if s.end != nil {
-		_ = s.end() // the new credentials are good
-	}
-	s.end = end
-	user, password = now.BasicAuth()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.renewed == before { // otherwise newer ones have come meanwhile
-		s.latest = now
+	if number > s.current {
+		s.current, s.end, end = number, end, s.end
+		if s.renewed == before { // Otherwise newer credentials have come meanwhile.
+			s.latest = now
+		}
 	}
+	s.mu.Unlock()
+	if end != nil {
+		_ = end() // The other subscription goes on, so a failure does no harm.
+	}
+	user, password = now.BasicAuth()
 	return user, password, nil
 }
 

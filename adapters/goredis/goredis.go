@@ -10,19 +10,19 @@
 // master that its Sentinels name.
 //
 // The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
-// For that it sends INFO through the client, up to twice a second while it uses locks. Close waits
-// for that command, which has a timeout of one second.
+// For that it sends INFO through the client, up to twice a second while it uses locks.
 //
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
 // maintenance notifications do not apply to them.
 //
-// A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). Close
-// waits for one that takes no context until it returns. Close the Locker before a failover client, because that
-// client finds the master. With TLS, Close may take as long as the client's DialTimeout, because go-redis does not
-// cancel its dialler.
+// A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). A provider, a
+// dialer or a command of the client that ignores its context is left running, and does not hold up
+// Close; see [pool.Config]. Close the Locker before a failover client, because that client finds
+// the master.
 //
 // A StreamingCredentialsProvider keeps one subscription for each node, also after Close. The
-// credentials that it renews are sent on the open connections.
+// credentials that it renews are sent on the open connections. If it has the method
+// SubscribeWithContext, that is used.
 package goredis
 
 import (
