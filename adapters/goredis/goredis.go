@@ -90,6 +90,9 @@ func config(o *redis.Options, addr string, number int) pool.Config {
 	node.Address = u.String()
 	own, _ := pool.ParseAddress(node.Address) // the Locker reports the error
 	node.Dial = dialer(o, own.Endpoint)
+	if addr == failoverAddr {
+		node.Dial = patient(node.Dial)
+	}
 	return node
 }
 
