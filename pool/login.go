@@ -42,7 +42,7 @@ func (in login) args() []string {
 
 // anonymous reports whether there is nothing to send with AUTH.
 func (in login) anonymous() bool {
-	return in.password.Reveal() == ""
+	return in.password.Reveal() == "" && (in.user == "" || !in.source.AuthEmptyPassword)
 }
 
 // credentials returns the login that is valid now.

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/pool"
 )
 
 func TestAMemberSendsARenewedPasswordInTheFormThatItsServerTakes(t *testing.T) {
@@ -36,6 +39,33 @@ func TestAMemberSendsARenewedPasswordInTheFormThatItsServerTakes(t *testing.T) {
 				time.Sleep(5 * time.Second)
 			}
 			require.Equal(t, "new", accepted.Load())
+		})
+	}
+}
+
+func TestAnEmptyPasswordIsSentOnlyForAUserAndOnRequest(t *testing.T) {
+	t.Parallel()
+	provider := func(context.Context) (string, string, error) { return "app", "", nil }
+	for name, c := range map[string]struct {
+		access guide.Access
+		first  []string
+	}{
+		"requested":       {guide.Access{User: "app", AuthEmptyPassword: true}, []string{"AUTH", "app", ""}},
+		"from a provider": {guide.Access{Credentials: provider, AuthEmptyPassword: true}, []string{"AUTH", "app", ""}},
+		"not requested":   {guide.Access{User: "app"}, []string{"PING"}},
+		"without a user":  {guide.Access{AuthEmptyPassword: true}, []string{"PING"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			commands := make(chan []string, 2)
+			f := serve(t, &fake{handle: func(_ int, _ net.Conn, args []string) string {
+				commands <- args
+				return "+OK\r\n"
+			}})
+			c.access.Dial = f.dial
+			r := f.rig(t, func(config *pool.Config) { guide.Of(config).Access = func(string) guide.Access { return c.access } })
+			_, err := r.Ask(t.Context(), "PING")
+			require.NoError(t, err)
+			require.Equal(t, c.first, <-commands, name)
 		})
 	}
 }

@@ -79,6 +79,7 @@ func (m *members) options(addr string) (*redis.Options, error) {
 		CredentialsProviderContext:   c.CredentialsProviderContext,
 		StreamingCredentialsProvider: c.StreamingCredentialsProvider,
 	}
+	setNewerOption(o, authEmptyPassword, newerOption[bool](c, authEmptyPassword))
 	if !m.differ() {
 		if o.Dialer == nil {
 			o.Dialer = redis.NewDialer(o)
@@ -104,12 +105,9 @@ func (m *members) accessTo(endpoint string) compat.Access {
 	if err != nil {
 		return compat.Access{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, err }}
 	}
-	var login pool.Config
-	setCredentials(&login, o)
-	access = compat.Access{
-		Dial: dialer(o, endpoint), User: o.Username, Password: compat.NewSecret(o.Password),
-		Credentials: login.Credentials, NextCredentials: login.NextCredentials,
-	}
+	member := pool.Config{Dial: dialer(o, endpoint)}
+	setCredentials(&member, o)
+	access = accessOf(&member, o)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.access) >= maxMembers {

@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -23,6 +24,23 @@ func setCredentials(node *pool.Config, o *redis.Options) {
 			user, password = o.CredentialsProvider()
 			return user, password, nil
 		}
+	}
+}
+
+// accessOf combines the dialer and the provider of node with the login of the client.
+func accessOf(node *pool.Config, o *redis.Options) compat.Access {
+	return compat.Access{
+		Dial: node.Dial, Credentials: node.Credentials, NextCredentials: node.NextCredentials,
+		User: o.Username, Password: compat.NewSecret(o.Password),
+		AuthEmptyPassword: newerOption[bool](o, authEmptyPassword),
+	}
+}
+
+// allowEmptyPassword makes node log in without a password if the client does, which no address can
+// express. The dialer and the provider of node must be set.
+func allowEmptyPassword(node *pool.Config, o *redis.Options) {
+	if access := accessOf(node, o); access.AuthEmptyPassword {
+		compat.SetAccess(node, func(string) compat.Access { return access })
 	}
 }
 

@@ -93,6 +93,7 @@ func config(o *redis.Options, addr string, number int) pool.Config {
 	if addr == failoverAddr {
 		node.Dial = patient(node.Dial)
 	}
+	allowEmptyPassword(&node, o)
 	return node
 }
 

@@ -38,6 +38,9 @@ type Access struct {
 	Password        secret.Text
 	Credentials     func(context.Context) (user, password string, err error)
 	NextCredentials func(ctx context.Context, oldUser, oldPassword string) (user, password string)
+	// AuthEmptyPassword makes a user with an empty password log in, as an ACL user with nopass
+	// must. Otherwise an empty password means that no AUTH is sent.
+	AuthEmptyPassword bool
 }
 
 // Holder is embedded in pool.Config under an unexported alias, so it must export nothing.
