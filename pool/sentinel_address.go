@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/secret"
 )
 
@@ -140,7 +141,7 @@ func (c Config) SplitSentinels() (master Config, name string, sentinels []Config
 		if a.sentinel.tls {
 			u.Scheme, s.TLS = "rediss", c.TLS
 		}
-		s.Address = u.String()
+		s.Address, guide.Of(&s).Access = u.String(), guide.Of(&c).SentinelAccess
 		sentinels = append(sentinels, s)
 	}
 	if a.sentinel.tls && !a.TLS {

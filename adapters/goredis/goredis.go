@@ -7,7 +7,8 @@
 // The Locker connects as the clients do: same address, dialer, TLS, credentials and database.
 // Set these on the clients, because New refuses the options of [redlock.New] for them. Each client needs an Addr of
 // its own, even if its Dialer ignores it: New refuses one server that is listed twice. A failover client leads to the
-// master that its Sentinels name.
+// master that one of its Sentinels names. With a client from [NewFailoverClient], the Locker asks
+// all Sentinels itself, which is recommended under [redlock.WithFailoverGuard].
 //
 // The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
 // For that it sends INFO through the client, up to twice a second while it uses locks.
@@ -17,8 +18,8 @@
 //
 // A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). A provider, a
 // dialer or a command of the client that ignores its context is left running, and does not hold up
-// Close; see [pool.Config]. Close the Locker before a failover client, because that client finds
-// the master.
+// Close; see [pool.Config]. Close the Locker before a plain failover client, because that client
+// finds the master.
 //
 // A StreamingCredentialsProvider keeps one subscription for each node, also after Close. The
 // credentials that it renews are sent on the open connections. If it has the method
@@ -70,6 +71,8 @@ func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 		node := config(c.Options(), c.Options().Addr, number)
 		node.Moved = follow(c)
 		return node, nil
+	case *failoverClient:
+		return failoverNode(&c.options)
 	case *redis.ClusterClient:
 		return clusterNode(c, number)
 	case *redis.Ring:

@@ -41,6 +41,12 @@ func SetAccess(node *pool.Config, access func(endpoint string) Access) {
 	guide.Of(node).Access = access
 }
 
+// SetSentinelAccess makes a node with a Sentinel URL reach its Sentinels with access, in place of
+// the dialer in its configuration and their login in the URL.
+func SetSentinelAccess(node *pool.Config, access Access) {
+	guide.Of(node).SentinelAccess = func(string) Access { return access }
+}
+
 // Secret is a text that no printer shows.
 type Secret = secret.Text
 

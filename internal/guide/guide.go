@@ -18,6 +18,8 @@ type Guide struct {
 	Locate func(ctx context.Context, endpoint string) (Destination, error)
 	// Access says how to dial an endpoint and log in there.
 	Access func(endpoint string) Access
+	// SentinelAccess becomes the Access of the Sentinels that the pool's address lists.
+	SentinelAccess func(endpoint string) Access
 }
 
 // Destination is where a connection should lead.

@@ -19,6 +19,9 @@ import (
 // NewPool returns the node of a go-redis client, which remains yours to close.
 // Package [goredis] says what is taken over from it, and which clients are refused: every
 // operation of the mutex returns the reason.
+//
+// For a master behind Sentinels, pass a client from [goredis.NewFailoverClient]: then the mutexes ask
+// all Sentinels themselves, as they should under the failover guard.
 func NewPool(delegate redis.UniversalClient) compat.Pool {
 	return &node{delegate}
 }
