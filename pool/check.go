@@ -147,7 +147,7 @@ func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 	e := follow.Event{Kind: follow.Answered}
 	if judge := l.destination.Judge; judge != nil {
 		e.Answer, e.Err = judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
-	} else if p.config.Moved(ctx, l.identity, l.remoteAddr()) {
+	} else if p.callMoved(ctx, l.identity, l.remoteAddr()) {
 		e.Answer = follow.Moved
 	}
 	return e

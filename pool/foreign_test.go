@@ -73,6 +73,12 @@ var foreignFunctions = []foreignFunction{
 			return "", ""
 		}
 	}},
+	{"Moved", false, func(c *pool.Config, _ *fake, body func(context.Context)) {
+		c.Moved = func(ctx context.Context, _ pool.Identity, _ net.Addr) bool {
+			body(ctx)
+			return false
+		}
+	}},
 }
 
 // A foreignRig is a pool with a foreign function under test.

@@ -28,7 +28,7 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 	c := client.Options()
 	switch {
 	case c.ClusterSlots != nil:
-		return pool.Config{}, errors.New("a cluster client with its own ClusterSlots: the servers must say where a key is; for Sentinels, use NewFailoverClient")
+		return pool.Config{}, errors.New("a cluster client with its own ClusterSlots: the servers must say where a key is; for Sentinels, use goredis.NewFailoverClient")
 	case len(c.Addrs) == 0:
 		return pool.Config{}, errors.New("a cluster client without addresses")
 	}
@@ -86,11 +86,15 @@ func (m *members) options(addr string) (*redis.Options, error) {
 		}
 		return o, nil
 	}
-	client := c.NewClient(o)
-	if client == nil {
+	// A function that returns the same client twice shares it with the program, so it must stay open.
+	second := *o
+	client, again := c.NewClient(o), c.NewClient(&second)
+	if client == nil || again == nil {
 		return nil, errors.New("the cluster client's NewClient returns nil")
 	}
-	_ = client.Close() // It has not connected.
+	if client != again {
+		_, _ = client.Close(), again.Close() // They have not connected.
+	}
 	return client.Options(), nil
 }
 

@@ -71,3 +71,13 @@ func TestNewClientGivesEachMemberItsAddressAndLogin(t *testing.T) {
 		require.NoError(t, err)
 	}
 }
+
+func TestAClientThatNewClientSharesStaysOpen(t *testing.T) {
+	t.Parallel()
+	shared := redis.NewClient(&redis.Options{Addr: "member:1"})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"member:1"}, NewClient: func(*redis.Options) *redis.Client { return shared }})
+	defer client.Close()
+	_, err := goredis.Node(client, 1)
+	require.NoError(t, err)
+	require.NoError(t, shared.Close(), "it was still open")
+}

@@ -46,9 +46,9 @@ import (
 // masters.
 //
 // A server and its replicas are not independent. A failover client is one node. So is a cluster
-// client. If that has a NewClient function, the Locker calls it for each server, takes the address,
-// dialer and login from the result, and closes it. Rings and types that wrap a client, such as an
-// AutoPipeliner, are refused.
+// client. If that has a NewClient function, the Locker calls it twice for each server, and takes the
+// address, dialer and login from the result. It closes the results, unless they are one shared
+// client. Rings and types that wrap a client, such as an AutoPipeliner, are refused.
 func New[Client redis.UniversalClient](clients []Client, opts ...redlock.Option) (*redlock.Locker, error) {
 	nodes := make([]pool.Config, len(clients))
 	for i, client := range clients {

@@ -113,7 +113,7 @@ func (s *sentinel) hangUp() {
 func explained(err error) error {
 	switch refusal.Of(err) {
 	case refusal.LoggedOut:
-		return fmt.Errorf("%w (check sentinel_username and sentinel_password in the URL)", err)
+		return fmt.Errorf("%w (check the Sentinels' login: sentinel_username and sentinel_password in a URL)", err)
 	case refusal.UnknownCommand:
 		// The reply may repeat the arguments of the command.
 		return fmt.Errorf("%w: check whether it is a Sentinel", secret.Cleaned(err))
