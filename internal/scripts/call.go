@@ -40,6 +40,9 @@ const (
 // SetsKeys reports whether the call can set a key that is free.
 func (c *Call) SetsKeys() bool { return c.Effect == Grants || c.Effect == Restores }
 
+// renews reports whether the call is a renewal or a check.
+func (c *Call) renews() bool { return c.Script == renew || c.Script == reshare }
+
 // Fencing is about the fencing counters of the keys. The zero value says that there are none.
 type Fencing struct {
 	// Least is the lowest number that the counters may take: positive and below
@@ -89,8 +92,11 @@ func acquireOnly(effect Effect, when string, keys []string, token string, ttl ti
 }
 
 // Renew begins the TTL of the keys anew, if all of them hold the token, and that of the counters.
-// With a ttl of 0 it gives the same reply, and changes nothing.
+// With a ttl of 0 it is a check: it gives the same reply, changes nothing, and so has no [Effect].
 func Renew(keys []string, token string, ttl time.Duration, fencing Fencing) *Call {
+	if ttl == 0 {
+		return newCall(renew, keys, token, int64(0))
+	}
 	args := []any{token, ttl.Milliseconds(), fencing.TTL.Milliseconds()}
 	if fencing.Least == 0 {
 		args = args[:2]

@@ -16,9 +16,10 @@ type Guard struct {
 
 func (g Guard) marker() string { return guardPrefix + g.KeyPrefix }
 
-// Protect returns c under the guard. Only a call with an [Effect] changes.
+// Protect returns c under the guard. Only a call with an [Effect] changes, and a check, which must
+// give the same reply as a renewal.
 func (g Guard) Protect(c *Call) *Call {
-	if c == nil || c.Effect == 0 {
+	if c == nil || c.Effect == 0 && !c.renews() {
 		return c
 	}
 	c = g.lingering(c)
@@ -43,7 +44,7 @@ func (g Guard) lingering(c *Call) *Call {
 	if ttl := c.Args[at].(int64); ttl > 0 {
 		longer.Args[at] = ttl + milliseconds(g.Linger)
 	}
-	if c.Effect == Prolongs {
+	if c.Effect == Prolongs || c.renews() {
 		if at == len(c.Args)-1 {
 			longer.Args = append(longer.Args, "") // no fencing
 		}

@@ -76,3 +76,13 @@ func FuzzParsePaused(f *testing.F) {
 		require.True(t, !paused || strings.Contains(text, "PAUSED "))
 	})
 }
+
+func TestACheckHasNoEffectAndYetIgnoresAKeyThatOnlyLingers(t *testing.T) {
+	guard := scripts.Guard{Pause: time.Minute, Linger: time.Second}
+	reader := scripts.RenewShare("a", "token", 0)
+	for _, check := range []*scripts.Call{scripts.Renew([]string{"a"}, "token", 0, scripts.Fencing{Least: 1}), reader, reader.Bare} {
+		protected := guard.Protect(check)
+		require.Zero(t, protected.Effect)
+		require.Equal(t, []any{"token", int64(0), "", int64(1000)}, protected.Args[len(protected.Args)-4:])
+	}
+}

@@ -39,7 +39,7 @@ var (
 	all []*Script
 
 	acquire   = load("describe", "acquire")
-	renew     = load("renew")
+	renew     = load("deny", "renew")
 	release   = load("call", "release")
 	queue     = load("call", "queue")
 	confirm   = load("confirm")
@@ -50,7 +50,7 @@ var (
 	permits   = load("permits")
 	share     = load("describe", "readers", "share")
 	_         = share.underGuard("guard_share", "guard_share")
-	reshare   = load("readers", "reshare")
+	reshare   = load("deny", "readers", "reshare")
 	unshare   = load("call", "readers", "unshare")
 	turns     = load("turns")
 )

@@ -60,7 +60,9 @@ func RefillShare(key, token string, ttl time.Duration) *Call {
 func RenewShare(key, token string, ttl time.Duration) *Call {
 	call := newCall(reshare, readerKeys(key), token, ttl.Milliseconds())
 	call.Bare = newCall(reshare, []string{key}, token, ttl.Milliseconds())
-	call.Effect, call.Bare.Effect = Prolongs, Prolongs
+	if ttl != 0 {
+		call.Effect, call.Bare.Effect = Prolongs, Prolongs
+	}
 	return call
 }
 

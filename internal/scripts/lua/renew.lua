@@ -16,10 +16,10 @@ for i = 1, n do
   if not holder then
     missing = true
   elseif holder ~= token then
-    return -1
+    return deny(-1)
   end
 end
-if missing then return 0 end
+if missing then return deny(0) end
 if ARGV[2] == '0' then return 1 end
 
 for i = 1, #KEYS do

@@ -27,6 +27,7 @@ type judge struct {
 	lines    map[string]waiting
 	silenced map[onNode]bool        // a release has been written
 	confirms map[onNode]int         // written before the release, and not repeated after it
+	checks   map[onNode]int         // likewise
 	flushed  map[int]bool           // nodes that have lost their scripts
 	shared   map[string]bool        // tokens of locks that were handed on
 	forgot   []map[memory]time.Time // by node: until when it would have kept what it forgot
@@ -78,6 +79,7 @@ func newJudge(nodes int) judge {
 		lines:    make(map[string]waiting),
 		silenced: make(map[onNode]bool),
 		confirms: make(map[onNode]int),
+		checks:   make(map[onNode]int),
 		flushed:  make(map[int]bool),
 		shared:   make(map[string]bool),
 		forgot:   slices.Repeat([]map[memory]time.Time{{}}, nodes),
@@ -400,7 +402,8 @@ func (w *world) endedByClose(p *process) {
 // written judges what a client sends: after a release nothing that sets the
 // keys, and no renewal. (What a node has rejected because it had lost its
 // scripts is sent again, unless it grants.) A confirmation touches only counters, so one that was
-// in flight on a stale connection may be repeated, but no new one may be sent.
+// in flight on a stale connection may be repeated, but no new one may be sent. The same holds for a
+// check, which prolongs nothing.
 func (w *world) written(node, client int, script *scripts.Script, _, args []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -412,11 +415,20 @@ func (w *world) written(node, client int, script *scripts.Script, _, args []stri
 		w.confirms[about]++
 	case script.Name == "confirm" && w.confirms[about] > 0:
 		w.confirms[about]--
+	case isCheck(script, args) && !w.silenced[about]:
+		w.checks[about]++
+	case isCheck(script, args) && w.checks[about] > 0:
+		w.checks[about]--
 	case w.misled: // two connections lead to one node, and have no order
 	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && script.Name != "acquire" && script.Name != "share":
 	default:
 		w.violatedLocked("client %d sends %s %s to node %d after the release", client+1, script.Name, short(args[0]), node+1)
 	}
+}
+
+// isCheck reports whether a script only asks whether the token holds the keys.
+func isCheck(script *scripts.Script, args []string) bool {
+	return (script.Name == "renew" || script.Name == "reshare") && args[1] == "0"
 }
 
 // noteFlushed notes that a node is about to lose its scripts.
