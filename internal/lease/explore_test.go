@@ -189,7 +189,7 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 			continue
 		}
 		m := msg{op: cmd.Op, number: uint8(cmd.Number), until: int8(cmd.At + cmd.TTL - now), ttl: int8(cmd.TTL)}
-		if m.check = cmd.isCheck(); m.check {
+		if m.check = cmd.IsCheck(); m.check {
 			m.until += x.ttl
 		}
 		l := &w.site[n].link[c]

@@ -74,7 +74,8 @@ type Command struct {
 	Number uint64        // the fencing number, of Refill and Confirm
 }
 
-func (c Command) isCheck() bool { return c.Op == Renew && c.TTL == 0 }
+// IsCheck reports whether the command comes from [Lease.Check].
+func (c Command) IsCheck() bool { return c.Op == Renew && c.TTL == 0 }
 
 // Result is what became of a command on one node.
 type Result uint8
@@ -205,9 +206,13 @@ func (l *Lease) Renew(now time.Duration) Command {
 
 // Check is a Renew that prolongs nothing. If a quorum still has the keys, the other nodes are
 // refilled until the present deadline.
+//
+// It leaves out the nodes that wait for a refill. Each new miss there would need a newer quorum, so
+// frequent checks could put the refill off for as long as one node is slow.
 func (l *Lease) Check(now time.Duration) Command {
 	c := l.Renew(now)
 	c.TTL = 0
+	c.To &= l.where(func(n Node) bool { return n.Missed == 0 })
 	return c
 }
 
@@ -370,7 +375,7 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	if c.Op == Confirm {
 		return
 	}
-	if c.isCheck() && r.Result == Done && n.Server != r.Server {
+	if c.IsCheck() && r.Result == Done && n.Server != r.Server {
 		return // a check brings no promise that could replace that of the former server
 	}
 	if r.Result <= Taken && n.Server != r.Server {
@@ -379,7 +384,7 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	until := c.At + c.TTL - l.Drift
 	ifRenewed := c.At + l.TTL - l.Drift
 	switch {
-	case r.Result == Done && c.isCheck():
+	case r.Result == Done && c.IsCheck():
 		n.Checked, n.Missed = max(n.Checked, ifRenewed), 0
 	case r.Result == Done:
 		n.Until, n.Missed = max(n.Until, until), 0
