@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 )
 
 // Pauses between two attempts to reach a suspect node: the first, and the longest, before randomisation.
@@ -73,11 +74,15 @@ func (p *Pool) connected(l *link, err error) bool {
 	}
 	l.since = p.config.Clock.Elapsed()
 	p.setHealthLocked(nil)
+	replaced := !l.seamless && p.connects > 1 && (l.identity.Server == 0 || l.identity.Server != p.identity.Server)
 	p.identifyLocked(l)
 	p.window.reconnected()
 	p.followLocked(l)
 	p.startWriterLocked()
 	p.mu.Unlock()
+	if tell := guide.Of(&p.config).Replaced; replaced && tell != nil {
+		tell()
+	}
 	return true
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/topology"
 )
 
-// Guide is what a pool asks for each new connection. A nil function leaves the matter to the pool's
-// configuration. The pools for the members of a cluster inherit the guide of its first pool.
+// Guide is what a pool asks and tells about each new connection. A nil function leaves the matter to
+// the pool's configuration. The pools for the members of a cluster inherit the guide of its first pool.
 type Guide struct {
 	// Locate says where to connect, given the endpoint of the pool's address.
 	Locate func(ctx context.Context, endpoint string) (Destination, error)
@@ -20,6 +20,10 @@ type Guide struct {
 	Access func(endpoint string) Access
 	// SentinelAccess becomes the Access of the Sentinels that the pool's address lists.
 	SentinelAccess func(endpoint string) Access
+	// Replaced is called when commands have begun to go to a server that may not be the one that got
+	// them before: it has restarted, another has taken over, or it hides its identity. It is called
+	// without the pool's mutex. It must neither block nor call the node.
+	Replaced func()
 }
 
 // Destination is where a connection should lead.

@@ -29,6 +29,7 @@ type cluster struct {
 	clock    clock.Clock
 	patience time.Duration // the node timeout
 	claims   *Claims
+	replaced func() // see [guide.Guide]; nil if nobody wants to know
 	health   health
 	work     *gate.Gate    // refreshes, censuses and retries; Close ends them
 	counting chan struct{} // has a value during a census
@@ -59,7 +60,7 @@ func (m *member) usable() bool {
 
 func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
 	n := &cluster{seed: new(member), clock: c.Clock, patience: c.Timeout, claims: claims, work: gate.New(), counting: make(chan struct{}, 1)}
-	n.health.report = c.Monitor
+	n.health.report, n.replaced = c.Monitor, guide.Of(&c).Replaced
 	c.Monitor = func(change pool.Change) { n.changed(n.seed.Pool, change) }
 	guide.Of(&c).Locate = n.locate
 	var err error
@@ -197,8 +198,17 @@ func (n *cluster) redirected(slot int, to string, moved bool) (*member, error) {
 		n.owners[slot] = m
 		n.view.Redirected(to)
 		n.requestRefreshLocked() // slots seldom move alone
+		n.reportNewOwnerLocked()
 	}
 	return m, nil
+}
+
+// reportNewOwnerLocked reports that a slot has another master. No pool can tell: each still leads to
+// its own server.
+func (n *cluster) reportNewOwnerLocked() {
+	if n.replaced != nil {
+		n.replaced()
+	}
 }
 
 // replied notes the reply of a member. It returns an error if the reply must not count, because
@@ -229,6 +239,7 @@ func (n *cluster) assignLocked() {
 	if n.twin == nil || left {
 		n.twin = n.claims.claim(n, m)
 	}
+	before := n.owners
 	n.generation, n.owners, n.masters = n.view.Generation(), make([]*member, slots.Count), nil
 	for _, r := range m.Ranges {
 		master, _ := n.memberLocked(n.view.MasterOf(r)) // if it fails, so does the redirect, with the reason
@@ -238,6 +249,9 @@ func (n *cluster) assignLocked() {
 		if master != nil && !slices.Contains(n.masters, master) {
 			n.masters = append(n.masters, master)
 		}
+	}
+	if before != nil && !slices.Equal(before, n.owners) {
+		n.reportNewOwnerLocked()
 	}
 	for endpoint, m := range n.members {
 		if left {
