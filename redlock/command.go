@@ -44,6 +44,10 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 		r = k.attempt
 	case lease.Renew:
 		r = k.renewal
+		if c.IsCheck() {
+			r = k.newRequest("renew", now)
+			r.presume(c.To, ballot{vote: VoteUnknown, err: errPending})
+		}
 	case lease.Confirm:
 		r = k.newRequest("confirm", now)
 		r.presume(c.To, ballot{vote: VoteGranted}) // by returning the number

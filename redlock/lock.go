@@ -42,6 +42,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	confirm *request // its second round, for the fencing number
 	release *request // the first
 	renewals
+	check checking
 
 	held     bool                   // the attempt has won, and nothing has ended the lock
 	ended    error                  // why the lock ended; nil before
@@ -63,6 +64,7 @@ type outbox struct {
 	queued    lease.Set       // the nodes for which something is queued
 	last      lease.Set       // those of them that are to get it last
 	awaited   context.Context // set if the goroutine of this step goes on to wait for the replies
+	check     *request        // set if the step has taken an answer to a check, whose votes then explain a loss
 	lost      error           // a loss to be logged
 	events    []Event
 	notifying int             // events that Release waits for
@@ -134,6 +136,8 @@ func (k *Lock) Err() error {
 
 // Done returns a channel that is closed when the lock ends, even if no node replies. After the
 // machine was suspended, that can be a second late; Err and Validity are right at once.
+//
+// From the first call on, the lock is watched: see [Lock.Context].
 func (k *Lock) Done() <-chan struct{} {
 	k.makeDone.Do(func() { k.done, _ = k.Context(context.Background()) })
 	return k.done.Done()
@@ -141,6 +145,10 @@ func (k *Lock) Done() <-chan struct{} {
 
 // Context returns a context that ends when the lock ends, with the lock's Err as its cause.
 // It also ends with parent, and when you call the returned function. Call that when done.
+//
+// Until then the lock is watched: between renewals, the Locker checks that the nodes still have its
+// keys. With one or two watched locks it finds a deleted key within half a second; more locks take
+// turns. After a restart or failover it checks all of them as soon as it reaches the new server.
 //
 // With this context, a wait for one of the lock's names cannot succeed, so the same Locker returns
 // ErrTaken at once. That also holds below [context.WithValue] and the contexts of nested locks. A
@@ -216,6 +224,9 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 		k.timer.Stop()
 		k.locker.watched.Delete(k)
 	}
+	if k.check.place != nil {
+		k.locker.checker.leave(k.check.place)
+	}
 	for _, cancel := range k.followers {
 		cancel(why)
 	}
@@ -230,7 +241,7 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 // settleAndUnlock completes requests whose outcome is certain, unlocks, and does what had to wait for that.
 func (k *Lock) settleAndUnlock(now time.Duration) {
 	if k.held && k.lease.Phase == lease.Ended {
-		k.endLocked(now, cmp.Or(k.renewal, k.attempt).lossLocked())
+		k.endLocked(now, cmp.Or(k.out.check, k.renewal, k.attempt).lossLocked())
 	}
 	settled := [...]chan struct{}{k.settleAttemptLocked(), k.settleRenewalLocked(now), k.settleReleaseLocked(now)}
 	k.armLocked(now)
@@ -286,8 +297,8 @@ func (k *Lock) observeLocked(e Event) {
 // lookEvery is how often a lock with a timer looks at the clock: timers stand still while the machine sleeps.
 const lookEvery = time.Second
 
-// armLocked sets the timer to the next moment that matters: the deadline, or the
-// next renewal. A lock that nobody watches and nobody renews needs none.
+// armLocked sets the timer to the next moment that matters: the deadline, the next renewal or the
+// next check. A lock that nobody watches and nobody renews needs none.
 func (k *Lock) armLocked(now time.Duration) {
 	needed := len(k.followers) > 0 || k.observed || k.config.AutoRenew || k.timer != nil // once there is one, it sees the end
 	if !k.held || !needed {
@@ -296,6 +307,9 @@ func (k *Lock) armLocked(now time.Duration) {
 	next := min(k.deadlineLocked(), now+lookEvery)
 	if k.renewsLocked() {
 		next = min(next, k.renewAt)
+	}
+	if k.wantsTurnLocked() {
+		next = min(next, k.checkDueLocked())
 	}
 	if k.timer != nil {
 		k.timer.Reset(next - now)

@@ -29,6 +29,7 @@ type Locker struct {
 	wakeups     *wakeups
 	semaphores  semaphores
 	pacer       pacer
+	checker     checker
 	competing   chan struct{} // has a value for each attempt under way of a caller who waits
 	watched     sync.Map      // the locks that have a timer
 	logPanic    sync.Once     // logs the observer's first panic

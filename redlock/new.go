@@ -9,6 +9,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/gate"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
@@ -93,7 +94,7 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l.localQueues.byKey = make(map[localKey]*localQueue)
 	l.cleanup.leftovers = make(map[place]*leftover)
 	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
-	l.wakeups = newWakeups()
+	l.wakeups, l.checker.locker = newWakeups(), l
 	l.queues = queues{
 		locker: l, full: map[*pool.Pool]time.Duration{},
 		contended: map[string]time.Duration{}, rechecks: map[string]*time.Timer{}, woke: map[string]time.Duration{},
@@ -118,6 +119,7 @@ func (l *Locker) nodeConfig(i int, c pool.Config) pool.Config {
 	c.Timeout, c.RestartGuard = l.config.Node.Timeout, l.config.Node.RestartGuard
 	c.FailoverGuard, c.KeyPrefix = l.config.Node.FailoverGuard, l.config.KeyPrefix
 	c.Clock, c.Logger, c.Monitor = l.config.Clock, l.config.Logger, nil
+	guide.Of(&c).Replaced = l.checker.serverReplaced
 	if len(l.config.Observers) > 0 {
 		c.Monitor = func(change pool.Change) {
 			l.notify(context.Background(), NodeChanged{l.nodes[i].Name(), change})

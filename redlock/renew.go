@@ -11,7 +11,7 @@ import (
 
 // renewals is what a lock knows about its renewals. The lock's mutex guards it.
 type renewals struct {
-	renewal  *request      // the latest, or a later check (see spreadLocked)
+	renewal  *request      // the latest
 	failure  error         // why a renewal failed, until a quorum has granted that one or a later one
 	failedAt time.Duration // when that renewal began
 	retryAt  time.Duration // the end of the backoff after it
@@ -52,16 +52,16 @@ func (k *Lock) Renew(ctx context.Context) error {
 // renewLocked returns the renewal that is under way, or begins one.
 func (k *Lock) renewLocked(now time.Duration) *request {
 	if k.renewal == nil || k.renewal.settled {
-		now = k.newRenewalLocked(now)
+		now = k.beginRoundLocked(now)
+		k.renewal = k.newRequest("renew", now)
 		k.sendLocked(now, k.lease.Renew(now))
 	}
 	return k.renewal
 }
 
-// newRenewalLocked makes the request for a renewal or a check, and returns when that begins.
-func (k *Lock) newRenewalLocked(now time.Duration) time.Duration {
+// beginRoundLocked prepares a renewal or a check, and returns when that begins.
+func (k *Lock) beginRoundLocked(now time.Duration) time.Duration {
 	now = max(now, k.lease.Began+1) // the lease tells renewals apart by their time
-	k.renewal = k.newRequest("renew", now)
 	k.endDoubtsLocked(now, lease.Everywhere)
 	return now
 }
@@ -81,15 +81,19 @@ func (k *Lock) tick() {
 		default:
 			k.renewLocked(now)
 		}
+		if k.wantsTurnLocked() && now >= k.checkDueLocked() {
+			k.check.place = k.locker.checker.join(k)
+		}
 	})
 }
 
 // awaitsRepliesLocked reports whether every quorum has a node that owes this lock a reply. A retry
-// could not overtake these replies, and would only delay the renewals of other locks.
+// could not overtake these replies, and would only delay the renewals of other locks. The reply to
+// a check does not count: it renews nothing, so it is no reason to put a retry off.
 func (k *Lock) awaitsRepliesLocked() bool {
 	idle := 0
 	for node := range k.locker.nodes {
-		if k.underWay[node] == 0 {
+		if owed := k.underWay[node]; owed == 0 || owed == 1 && k.check.owing.Has(node) {
 			idle++
 		}
 	}
@@ -151,7 +155,7 @@ func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 }
 
 // lossLocked returns why the lock has ended although its deadline has not passed:
-// no quorum is known to keep the keys any more. A renewal finds that out, or a late reply.
+// no quorum is known to keep the keys any more. A renewal or a check finds that out, or a late reply.
 func (r *request) lossLocked() error {
 	kind := LossDeleted
 	for i := range r.lock.lease.Size {

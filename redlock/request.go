@@ -127,13 +127,17 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 	if r.command.Op == lease.Release {
 		k.releaseAnsweredLocked(now, r, node, a)
 	}
+	if r.command.IsCheck() {
+		k.checkAnsweredLocked(r, node)
+	}
 }
 
 // sendLocked queues a command of the lease for its nodes. The queues of the nodes are in the order of the lease,
 // since the mutex of the lock is held; writing follows when it is free. What a node's pool does not take is answered at once.
-func (k *Lock) sendLocked(now time.Duration, c lease.Command) {
+// It returns the command's request, or nil if there was nothing to send.
+func (k *Lock) sendLocked(now time.Duration, c lease.Command) *request {
 	if c.To == 0 {
-		return
+		return nil
 	}
 	r := k.requestLocked(now, c)
 	unsent := k.enqueueLocked(r, c)
@@ -145,6 +149,7 @@ func (k *Lock) sendLocked(now time.Duration, c lease.Command) {
 			r.answerLocked(now, node, answer{Reply: lease.Reply{Result: lease.Unsent}, err: err})
 		}
 	}
+	return r
 }
 
 // enqueueLocked queues a command for its nodes, and returns why some did not take it.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
-	"github.com/redquorum/go-redlock/pool"
 )
 
 // spreading brings a held lock to the nodes that lack its keys, without waiting for a renewal. The
@@ -72,30 +71,21 @@ func (k *Lock) scheduleSpreadLocked() {
 
 // spreadLocked sends a round, if the nodes are ready for one.
 func (k *Lock) spreadLocked(now time.Duration) {
-	if !k.readyToSpreadLocked() {
+	ready := k.readyNodesLocked()
+	if !k.canSpreadLocked(ready) {
 		k.spread.skipped++
 		return
 	}
 	k.spread.rounds++
 	k.spread.skipped = 0
-	// The check takes the place of the latest renewal, so that its votes explain a loss. It is
-	// settled from the start, because neither Renew nor an observer may take it for a renewal.
-	now = k.newRenewalLocked(now)
-	k.renewal.settled = true
-	k.sendLocked(now, k.lease.Check(now))
+	k.checkLocked(now, ready)
 }
 
-// readyToSpreadLocked reports whether a quorum that has the keys, and a node that lacks them, are up
-// and owe this lock no reply. So rounds add no load to nodes that are slow.
-func (k *Lock) readyToSpreadLocked() bool {
+// canSpreadLocked reports whether a quorum that has the keys, and a node that lacks them, are ready.
+// A renewal that is under way does the work of a round.
+func (k *Lock) canSpreadLocked(ready lease.Set) bool {
 	if k.renewal != nil && !k.renewal.settled {
 		return false
-	}
-	var ready lease.Set
-	for node, route := range k.routes[:k.lease.Size] {
-		if k.underWay[node] == 0 && route.Stat().State == pool.Up {
-			ready |= 1 << node
-		}
 	}
 	lacking := k.spread.lacking
 	return ready&lacking != 0 && (ready&^lacking).Len() >= lease.Quorum(k.lease.Size)

@@ -191,12 +191,13 @@ func TestShutdownEndsTheTermAndTheNextLeaderTakesOverAtOnce(t *testing.T) {
 func TestTheCounterLastsAsLongAsTheLeader(t *testing.T) {
 	synctest.Test(harness.Parallel(t), func(t *testing.T) {
 		c := harness.NewCluster(t, 3)
-		require.NoError(t, harness.NewLocker(t, c).Do(t.Context(), harness.Job, func(ctx context.Context, _ *redlock.Lock) error {
-			time.Sleep(30 * time.Hour)
-			_, left, _ := c.Node(0).Get("redlock:fence:" + harness.Job)
-			assert.Greater(t, left, 20*time.Hour)
-			return ctx.Err()
-		}, redlock.WithFencing(true), redlock.WithTTL(6*time.Hour)))
+		// Nobody watches the lock, because the checks of 30 hours would take minutes to play.
+		k := harness.Acquired(t, harness.NewLocker(t, c), harness.Job,
+			redlock.WithAutoRenew(true), redlock.WithFencing(true), redlock.WithTTL(6*time.Hour))
+		time.Sleep(30 * time.Hour)
+		_, left, _ := c.Node(0).Get("redlock:fence:" + harness.Job)
+		assert.Greater(t, left, 20*time.Hour)
+		require.NoError(t, k.Release(t.Context()))
 	})
 }
 

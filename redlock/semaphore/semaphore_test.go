@@ -90,8 +90,9 @@ func TestWaitingForAPermitCostsLittleAndEndsAtTheRelease(t *testing.T) {
 		var before []int
 		time.AfterFunc(time.Minute, func() { before = harness.Calls(c) })
 		time.AfterFunc(3*time.Minute, func() {
+			const checks = 2 * int(2*time.Minute/(400*time.Millisecond)) // Each holder checks its permit.
 			for i, n := range harness.Calls(c) {
-				assert.Less(t, n-before[i], 2*60*2, "commands in two minutes: for each permit three every five seconds")
+				assert.Less(t, n-before[i]-checks, 2*60*2, "commands in two minutes: for each permit three every five seconds")
 			}
 		})
 		assert.InDelta(t, 4*time.Minute, harness.Took(func() {

@@ -1,0 +1,184 @@
+package redlock
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// checkEvery is how long a watched lock goes without a command before it is due for a check. It
+	// leaves 100 ms of half a second for the round trip.
+	checkEvery = 400 * time.Millisecond
+	// checkTurns is how many routine checks a Locker may begin within checkEvery.
+	checkTurns = 2
+	// sweepBatch is how many checks a sweep has in flight.
+	sweepBatch = 8
+	// sweepRetry is how soon a sweep returns to the locks that were waiting for a reply.
+	sweepRetry = 10 * time.Millisecond
+)
+
+// checker owns the budget for the checks that find a loss before a renewal would. They are of two
+// kinds, and each has a goroutine that runs only while there is work:
+//
+//   - Routine checks find deleted keys. Locks that are due queue up and take turns at a fixed rate,
+//     however many they are. A lock that ends before it is due never gets here.
+//   - A sweep follows the replacement of a server. It checks every watched lock that the former server
+//     had, as fast as the nodes reply.
+type checker struct {
+	locker *Locker
+
+	// freeAt is when the next turns may be taken, earliest first. Only serve uses it.
+	freeAt [checkTurns]time.Duration
+
+	mu      sync.Mutex // guards what follows; no other mutex is taken under it but that of a gate
+	due     list.List  // of *Lock, in the order in which they came due
+	serving bool
+	sweep   sweepState
+}
+
+// sweepState says whether a sweep is running, and whether another must follow.
+type sweepState uint8
+
+const (
+	noSweep       sweepState = iota
+	sweepWanted              // a server was replaced after the latest sweep began
+	sweepUnderWay            // that sweep covers all replacements so far
+)
+
+// join queues a lock that is due, and returns its place.
+func (c *checker) join(k *Lock) *list.Element {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.serving && c.locker.ops.Enter() {
+		c.serving = true
+		go c.serve()
+	}
+	return c.due.PushBack(k)
+}
+
+// leave gives up a place, unless its turn has come already.
+func (c *checker) leave(place *list.Element) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.due.Remove(place)
+}
+
+// next takes the first lock from the queue. If there is none, serve must return.
+func (c *checker) next() *Lock {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.serving = c.due.Len() > 0; !c.serving {
+		return nil
+	}
+	return c.due.Remove(c.due.Front()).(*Lock)
+}
+
+// serve gives the locks in the queue their turns, until it is empty or the Locker is closed.
+func (c *checker) serve() {
+	defer c.locker.ops.Done()
+	for c.sleep(c.freeAt[0] - c.locker.now()) {
+		k := c.next()
+		if k == nil {
+			return
+		}
+		k.step(func(now time.Duration) {
+			k.check.place = nil
+			if !k.isWatchedLocked() || now < k.checkDueLocked() {
+				return // It was renewed while it waited, and leaves the turn to the next lock.
+			}
+			// The turn is spent even if no node is ready, so that an outage causes no busy loop.
+			copy(c.freeAt[:], c.freeAt[1:])
+			c.freeAt[checkTurns-1], k.check.turnAt = now+checkEvery, now
+			k.checkLocked(now, k.readyNodesLocked())
+		})
+	}
+}
+
+// sleep reports whether the Locker is still open after d.
+func (c *checker) sleep(d time.Duration) bool {
+	if d > 0 {
+		c.locker.await(context.Background(), nil, time.After(d))
+	}
+	return !c.locker.isClosed()
+}
+
+// serverReplaced asks for a sweep. It does not block, because nodes call it on their own goroutines.
+func (c *checker) serverReplaced() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sweep == noSweep && c.locker.ops.Enter() {
+		go c.keepSweeping()
+	}
+	c.sweep = sweepWanted
+}
+
+// takeSweep returns the state, and notes that the caller starts a sweep if one is wanted. Otherwise
+// the sweeping ends, unless it is unfinished.
+func (c *checker) takeSweep(unfinished bool) sweepState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sweep == sweepWanted {
+		c.sweep = sweepUnderWay
+		return sweepWanted
+	}
+	if !unfinished {
+		c.sweep = noSweep
+	}
+	return c.sweep
+}
+
+// keepSweeping sweeps until no lock is left, or the Locker is closed. A sweep runs to its end before
+// the next begins, so that a flapping node cannot keep the last locks from being checked.
+func (c *checker) keepSweeping() {
+	defer c.locker.ops.Done()
+	var left []*Lock
+	for pause := time.Duration(0); c.sleep(pause); {
+		switch c.takeSweep(len(left) > 0) {
+		case noSweep:
+			return
+		case sweepWanted:
+			left, pause = nil, 0
+			for k := range c.locker.watched.Range {
+				left = append(left, k.(*Lock))
+			}
+		case sweepUnderWay:
+		}
+		if left = c.sweepOnce(left); len(left) > 0 {
+			pause = min(max(2*pause, sweepRetry), checkEvery)
+		} else {
+			pause = 0
+		}
+	}
+}
+
+// sweepOnce checks those of the locks whose server was replaced, a batch at a time. It returns the
+// ones that had to be put off, because such a node owed them a reply, perhaps of the former server.
+func (c *checker) sweepOnce(locks []*Lock) (putOff []*Lock) {
+	for pause := time.Duration(0); len(locks) > 0 && c.sleep(pause); {
+		began := c.locker.now()
+		var batch []*request
+		for ; len(locks) > 0 && len(batch) < sweepBatch; locks = locks[1:] {
+			k := locks[0]
+			k.step(func(now time.Duration) {
+				if !k.isWatchedLocked() {
+					return
+				}
+				if replaced := k.replacedNodesLocked(); replaced&k.busyNodesLocked() != 0 {
+					putOff = append(putOff, k)
+				} else if ready := k.readyNodesLocked(); replaced&ready != 0 {
+					if r := k.checkLocked(now, ready); r != nil {
+						batch = append(batch, r)
+					}
+				}
+			})
+		}
+		for _, r := range batch {
+			r.awaitRest(context.Background(), c.locker.config.Node.Timeout)
+		}
+		// The nodes get as much time for other commands as the batch has taken.
+		pause = c.locker.now() - began
+	}
+	return putOff
+}
