@@ -19,6 +19,10 @@ const (
 	recovery = 10 * time.Second
 	// restoration is how long a node that is back may take to have every renewed lock again.
 	restoration = redlock.DefaultTTL
+
+	// A Locker's budget is checkTurns routine checks within checkEvery.
+	checkTurns = 2
+	checkEvery = 400 * time.Millisecond
 )
 
 // A fault is a way for a node to be unavailable.
@@ -88,20 +92,28 @@ func (f *fleet) restartInTurn() {
 
 // stallUnderRenewals stalls a majority or more, and judges that the load returns to normal.
 func (f *fleet) stallUnderRenewals() {
-	mend := f.inflict(hang, f.someNodes(f.nodes-f.random.IntN(f.nodes/2+1))...)
+	mend := f.inflict(hang, f.someMajority()...)
 	time.Sleep(between(f.random, longestStall/2, longestStall))
 	mend()
 	time.Sleep(recovery)
 
-	before := make([]int, f.nodes)
-	for node := range before {
-		before[node] = f.cluster.Node(node).Calls()
-	}
+	f.mu.Lock()
+	clear(f.checks)
+	clear(f.others)
+	f.mu.Unlock()
 	time.Sleep(renewalPeriod)
-	for node := range before {
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for node, calls := range f.others {
 		// Jitter lets a few locks be renewed twice in one period.
-		if calls := f.cluster.Node(node).Calls() - before[node]; calls > f.held*3/2+10 {
-			f.violated("node %d executes %d scripts in %v for %d locks, %v after a stall", node+1, calls, renewalPeriod, f.held, recovery)
+		if calls > f.held*3/2+10 {
+			f.violatedLocked("node %d executes %d scripts in %v for %d locks, %v after a stall", node+1, calls, renewalPeriod, f.held, recovery)
+		}
+	}
+	for v, checks := range f.checks {
+		if checks > checkTurns*int(renewalPeriod/checkEvery+1) {
+			f.violatedLocked("node %d executes %d checks in %v for client %d", v.node+1, checks, renewalPeriod, v.client+1)
 		}
 	}
 }
@@ -189,7 +201,7 @@ func (f *fleet) burstInOutage() {
 func (f *fleet) mix() {
 	episodes := []func(){f.loseMinority, f.restartInTurn, f.stallUnderRenewals, f.stallUnderAttempts}
 	if !f.guarded {
-		episodes = append(episodes, f.releaseInOutage, f.shutDown, f.burstInOutage)
+		episodes = append(episodes, f.releaseInOutage, f.shutDown, f.burstInOutage, f.deleteKeys)
 	}
 	for range 3 {
 		pick(f.random, episodes)()

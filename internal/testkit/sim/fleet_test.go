@@ -88,12 +88,19 @@ type fleet struct {
 	cluster *sim.Cluster
 	lockers []*redlock.Locker // the layout's clients, and then those that episodes have added
 	batches int
+
+	// The scripts that the nodes have executed since the last reset. The record's mutex guards them.
+	checks map[visitor]int
+	others map[int]int // by node
 }
+
+// A visitor is a client at a node.
+type visitor struct{ node, client int }
 
 // playFleet plays the history of a seed. It must be called inside a bubble.
 func playFleet(seed uint64, s scenario) *record {
 	random := rand.New(rand.NewPCG(seed, 0))
-	f := &fleet{record: newRecord(seed), layout: drawLayout(random), random: random}
+	f := &fleet{record: newRecord(seed), layout: drawLayout(random), random: random, checks: map[visitor]int{}, others: map[int]int{}}
 	s.adapt(random, &f.layout)
 	f.title = f.layout.String()
 	f.cluster = sim.NewCluster(f.nodes, seed)
@@ -121,11 +128,17 @@ func playFleet(seed uint64, s scenario) *record {
 	return &f.record
 }
 
-// executed records the scripts for the traced name. Those for all names would be too many to read.
+// executed counts checks, and records the scripts for the traced name. Those for all names would be
+// too many to read.
 func (f *fleet) executed(node, client int, script *scripts.Script, keys, args []string, reply any) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if isCheck(script, args) {
+		f.checks[visitor{node, client}]++
+	} else {
+		f.others[node]++
+	}
 	if keys[0] == *traced {
-		f.mu.Lock()
-		defer f.mu.Unlock()
 		f.logScriptLocked(node, client, script, keys, args, reply)
 	}
 }

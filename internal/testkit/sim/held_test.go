@@ -22,6 +22,9 @@ var scenarios = []scenario{
 	{"a minority is lost after contended wins", (*fleet).loseMinority, contended, 8},
 	{"a minority is lost under many locks", (*fleet).loseMinority, busy, 1},
 	{"nodes restart in turn while others wait", (*fleet).restartInTurn, crowded, 3},
+	{"nodes restart in turn under many locks", (*fleet).restartInTurn, busy, 1},
+	{"the keys of one or two locks are deleted", (*fleet).deleteKeys, unguarded, 3},
+	{"a majority forgets many locks", (*fleet).forgetLocks, empty, 3},
 	{"nodes stall under many locks", (*fleet).stallUnderRenewals, busy, 1},
 	{"a distant node stalls under attempts", (*fleet).stallUnderAttempts, distant, 1},
 	{"locks are released in an outage", (*fleet).releaseInOutage, distant, 1},
@@ -40,6 +43,11 @@ func crowded(r *rand.Rand, l *layout) {
 // busy makes renewals take 30 to 40 % of the capacity.
 func busy(r *rand.Rand, l *layout) { l.capacity, l.held = 500, 450+r.IntN(150) }
 
+func unguarded(_ *rand.Rand, l *layout) { l.guarded = false }
+
+// empty has no locks but those of the episode, and no crowd whose handshakes would delay its checks.
+func empty(_ *rand.Rand, l *layout) { l.clients, l.held, l.guarded = 1, 0, false }
+
 func distant(_ *rand.Rand, l *layout) { l.span, l.guarded = acrossRegions, false }
 
 func slow(_ *rand.Rand, l *layout) { l.capacity, l.guarded = 500, false }
@@ -49,11 +57,13 @@ func fast(r *rand.Rand, l *layout) {
 }
 
 // TestHeldLocksAreKept plays histories on nodes with distance and limited capacity. Where
-// [TestPromises] accepts a loss that is reported truthfully, this test accepts none:
+// [TestPromises] accepts a loss that is reported truthfully, this test accepts none while
+// the nodes keep the keys:
 //
 //   - A renewed lock that has had the time to reach the nodes survives the loss of a minority, a
 //     rolling restart, and a stall that its TTL covers. Waiters do not change that.
 //   - Ten seconds after a stall, the load is normal and a Locker does as well as a new one.
+//   - Checks keep to their budget, and a holder whose keys are gone learns of it promptly.
 //   - Keys of released locks are deleted about as fast as the nodes can do it, also by Shutdown.
 //   - Callers get free names soon after an outage, even thousands of them.
 //
