@@ -20,8 +20,8 @@ func newBreak(after rest) *cli.Command {
 somebody else acquires it meanwhile, that lock stays. Of a shared lock, it removes
 the readers that it has shown, and later ones stay.
 
-Do this only if you know that the holder is dead. A living holder notices at its
-next renewal, and works at the same time as the next holder until then.
+Do this only if you know that the holder is dead. A living holder works at the same
+time as the next holder until it notices, at its next renewal at the latest.
 
 The exit status is 0 if that holder no longer has the lock, 1 if you said no or a new
 holder turned up, and 194 if too few nodes replied.`,
@@ -61,7 +61,7 @@ func confirm(ctx context.Context, c *cli.Command, status *admin.Status) error {
 	if status.Shared {
 		who = "a reader"
 	}
-	_, err := fmt.Fprintf(stderr, "%sIf %s is alive, it continues until its next renewal. Break the lock? [y/N] ",
+	_, err := fmt.Fprintf(stderr, "%sIf %s is alive, it may continue until its next renewal. Break the lock? [y/N] ",
 		statusText(status), who)
 	if err != nil {
 		return err // who does not see the question cannot have meant the answer

@@ -226,9 +226,9 @@ func (s *Status) conclude() {
 // Break also removes all that this node does not list. If there were too many to name, it removes those named and returns
 // [redlock.ErrTaken]: inspect and break again. A node whose list could not be read counts as failed.
 //
-// Use it only if you know that the holder is dead. A living holder notices at its next
-// renewal at the earliest. Until then it works at the same time as the next holder. If a renewal was under way, the
-// lock can even stay: inspect it again.
+// Use it only if you know that the holder is dead. A living holder notices at its next check (see
+// [redlock.Lock.Context]) or renewal. Until then it works at the same time as the next holder. If one
+// of these was under way, the lock can even stay: inspect it again.
 //
 // Break waits for every node, up to the node timeout. It returns [redlock.ErrNoQuorum] if so few nodes confirmed that
 // the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
