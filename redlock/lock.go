@@ -45,8 +45,8 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	check checking
 
 	held     bool                   // the attempt has won, and nothing has ended the lock
-	ended    error                  // why the lock ended; nil before
 	observed bool                   // the observer was told that a caller has the lock
+	ended    error                  // why the lock ended; nil before
 	left     time.Duration          // the validity when it was released
 	timer    *time.Timer            // fires at the next moment that matters, or earlier, if anybody cares
 	underWay [lease.MaxNodes]int32  // how many commands have no result yet
@@ -63,13 +63,13 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 type outbox struct {
 	queued    lease.Set       // the nodes for which something is queued
 	last      lease.Set       // those of them that are to get it last
+	duplicate lease.Set       // the nodes whose addresses lead to one server
 	awaited   context.Context // set if the goroutine of this step goes on to wait for the replies
 	check     *request        // set if the step has taken an answer to a check, whose votes then explain a loss
 	lost      error           // a loss to be logged
 	events    []Event
 	notifying int             // events that Release waits for
 	toClean   []*cleanupQueue // those with which the cleanup goes on
-	duplicate lease.Set       // the nodes whose addresses lead to one server
 }
 
 func (l *Locker) newLock(t *target, token string) *Lock {
