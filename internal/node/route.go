@@ -100,9 +100,7 @@ func (r *route) sendLocked(c *routed, call pool.Call) error {
 	if _, waits := c.call.To.(pool.LateReceiver); waits {
 		call.To = patient{c}
 	}
-	if call.Script.Effect != 0 {
-		r.node.confirm(r.at, call.Began)
-	}
+	r.node.confirm(r.at, call.Began)
 	if err := r.at.Enqueue(call); err != nil {
 		r.node.requestRefresh()
 		return err
