@@ -57,9 +57,9 @@ func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.
 // quarantines reports whether the restart guard would take any new connection for a restart.
 func (p *Policy) quarantines() bool { return p.RestartGuard && p.conn.Anonymous }
 
-func (p *Policy) probeDue(now time.Duration) bool {
+func (p *Policy) probeDue(call Call) bool {
 	c := &p.conn
-	return (now >= c.probeAt || now-c.usedAt >= longIdle) && c.check.causes&schedule == 0 && !p.quarantines()
+	return (call.Began >= c.probeAt || c.idleBefore(call) >= longIdle) && c.check.causes&schedule == 0 && !p.quarantines()
 }
 
 func (p *Policy) probe(a *Action, idle time.Duration, v View) {

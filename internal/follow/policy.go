@@ -35,6 +35,7 @@ type Policy struct {
 type connection struct {
 	Connection
 	since, usedAt  time.Duration
+	lockedAt       time.Duration // when the latest call with an effect began
 	askAt, probeAt time.Duration
 
 	question question
@@ -43,9 +44,24 @@ type connection struct {
 	silence  silence
 }
 
+func (c *connection) use(call Call) {
+	if c.usedAt = max(c.usedAt, call.Began); call.Effect != 0 {
+		c.lockedAt = max(c.lockedAt, call.Began)
+	}
+}
+
+// idleBefore returns for how long the connection has been idle. For a grant or a renewal only other
+// such calls count, or the checks of a watched lock would keep it from ever getting a new connection.
+func (c *connection) idleBefore(call Call) time.Duration {
+	if call.Effect != 0 {
+		return call.Began - c.lockedAt
+	}
+	return call.Began - c.usedAt
+}
+
 // Connect starts over with a connection. Results for earlier ones must not be reported any more.
 func (p *Policy) Connect(c Connection, v View) {
-	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, askAt: v.Now + askEvery}
+	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, lockedAt: v.Now, askAt: v.Now + askEvery}
 	p.conn.proof = proof{at: c.DialledAt, byWitnesses: c.Vouchable}
 	p.scheduleProbe(v.Now)
 	p.watch(v)
@@ -55,10 +71,10 @@ func (p *Policy) Connect(c Connection, v View) {
 // spares the caller a look at the clock.
 func (p *Policy) Passes(c Call) bool {
 	conn := &p.conn
-	if p.probeDue(c.Began) || p.askDue(c.Began) || p.proofDue(c) || conn.silence.state == unwatched {
+	if p.probeDue(c) || p.askDue(c.Began) || p.proofDue(c) || conn.silence.state == unwatched {
 		return false
 	}
-	conn.usedAt = max(conn.usedAt, c.Began)
+	conn.use(c)
 	return true
 }
 
@@ -88,8 +104,8 @@ func (p *Policy) Handle(e Event, v View) (a Action) {
 }
 
 func (p *Policy) used(a *Action, c Call, v View) {
-	if p.probeDue(c.Began) {
-		p.probe(a, c.Began-p.conn.usedAt, v)
+	if p.probeDue(c) {
+		p.probe(a, p.conn.idleBefore(c), v)
 	}
 	if p.askDue(c.Began) {
 		p.ask(a, c.Began >= p.conn.askAt+askEvery, v)
@@ -97,7 +113,7 @@ func (p *Policy) used(a *Action, c Call, v View) {
 	if p.proofDue(c) {
 		p.prove(a, c, v)
 	}
-	p.conn.usedAt = max(p.conn.usedAt, c.Began)
+	p.conn.use(c)
 	p.watch(v)
 }
 
