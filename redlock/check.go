@@ -17,8 +17,17 @@ type checking struct {
 	owing  lease.Set     // the nodes that have not answered a check yet
 }
 
-// isWatchedLocked reports whether somebody would be told of a loss, through Done or a context.
-func (k *Lock) isWatchedLocked() bool { return k.held && len(k.followers) > 0 }
+// isWatchedLocked reports whether somebody would be told of a loss, through Done or a context. It
+// forgets the contexts that it finds to have ended with their parent.
+func (k *Lock) isWatchedLocked() bool {
+	for ctx := range k.followers {
+		if ctx.Err() == nil {
+			return k.held
+		}
+		delete(k.followers, ctx)
+	}
+	return false
+}
 
 // wantsTurnLocked reports whether the lock's timer is to queue it for a check when that is due.
 func (k *Lock) wantsTurnLocked() bool { return k.isWatchedLocked() && k.check.place == nil }

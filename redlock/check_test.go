@@ -98,6 +98,10 @@ func TestShortAndUnwatchedLocksAreNotChecked(t *testing.T) {
 		l := newLocker(t, c)
 		_, stopWatching := acquired(t, l, "unwatched", redlock.WithTTL(time.Hour), redlock.WithAutoRenew(true)).Context(t.Context())
 		stopWatching()
+		parent, cancel := context.WithCancel(t.Context())
+		_, stopLater := acquired(t, l, "orphaned", redlock.WithTTL(time.Hour)).Context(parent)
+		defer stopLater()
+		cancel()
 		require.NoError(t, c.Node(0).FailOver())
 		time.Sleep(time.Second)
 		for range 10 {
@@ -106,7 +110,7 @@ func TestShortAndUnwatchedLocksAreNotChecked(t *testing.T) {
 				return nil
 			}))
 		}
-		require.Equal(t, 3+2*10, calls(c)[0], "the warm-up and the first lock, then one acquisition and one release each")
+		require.Equal(t, 4+2*10, calls(c)[0], "the warm-up and the first two locks, then one acquisition and one release each")
 	})
 }
 
@@ -127,6 +131,22 @@ func TestHoldersLearnOfARestartWithinAFewRoundTripsAndInBatches(t *testing.T) {
 			require.GreaterOrEqual(t, countLost(locks), batch*int(time.Since(began)/(2*roundTrip)))
 			require.LessOrEqual(t, countLost(locks), batch*int(time.Since(began)/(2*roundTrip)+1)+2, "a pause follows each batch")
 		}
+	})
+}
+
+func TestASweepOutlastsANewServerThatRefusesAtFirst(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		locks := watchedLocks(t, newLocker(t, c), 200)
+		c.Node(0).SetError("READONLY the server is a replica", "EVALSHA")
+		require.NoError(t, c.Node(0).RestartEmpty())
+		before := c.Node(0).CountOf("EVALSHA")
+		time.Sleep(10 * time.Second)
+		require.Zero(t, countLost(locks))
+		require.Less(t, c.Node(0).CountOf("EVALSHA")-before, 10*60, "about one batch for each turn")
+		c.Node(0).SetError("")
+		time.Sleep(time.Second)
+		require.Equal(t, len(locks), countLost(locks))
 	})
 }
 

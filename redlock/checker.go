@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 	checkTurns = 2
 	// sweepBatch is how many checks a sweep has in flight.
 	sweepBatch = 8
-	// sweepRetry is how soon a sweep returns to the locks that were waiting for a reply.
+	// sweepRetry is how soon a sweep returns to the locks that it could not check.
 	sweepRetry = 10 * time.Millisecond
 )
 
@@ -145,40 +147,81 @@ func (c *checker) keepSweeping() {
 			}
 		case sweepUnderWay:
 		}
-		if left = c.sweepOnce(left); len(left) > 0 {
-			pause = min(max(2*pause, sweepRetry), checkEvery)
-		} else {
+		before := len(left)
+		switch left = c.sweepOnce(left); {
+		case len(left) == 0:
 			pause = 0
+		case len(left) < before:
+			pause = sweepRetry
+		default:
+			pause = min(max(2*pause, sweepRetry), checkEvery)
 		}
 	}
 }
 
 // sweepOnce checks those of the locks whose server was replaced, a batch at a time. It returns the
-// ones that had to be put off, because such a node owed them a reply, perhaps of the former server.
-func (c *checker) sweepOnce(locks []*Lock) (putOff []*Lock) {
+// ones for which a new server has not said yet whether it has the keys: it may be down, stalled or
+// still a replica. After a batch of only such locks it returns early, with those at the end.
+func (c *checker) sweepOnce(locks []*Lock) (open []*Lock) {
 	for pause := time.Duration(0); len(locks) > 0 && c.sleep(pause); {
 		began := c.locker.now()
-		var batch []*request
+		var batch []sweeping
 		for ; len(locks) > 0 && len(batch) < sweepBatch; locks = locks[1:] {
-			k := locks[0]
-			k.step(func(now time.Duration) {
-				if !k.isWatchedLocked() {
-					return
-				}
-				if replaced := k.replacedNodesLocked(); replaced&k.busyNodesLocked() != 0 {
-					putOff = append(putOff, k)
-				} else if ready := k.readyNodesLocked(); replaced&ready != 0 {
-					if r := k.checkLocked(now, ready); r != nil {
-						batch = append(batch, r)
-					}
-				}
-			})
+			if s := locks[0].sweep(); s.replaced != 0 {
+				batch = append(batch, s)
+			}
 		}
-		for _, r := range batch {
-			r.awaitRest(context.Background(), c.locker.config.Node.Timeout)
+		answered := 0
+		for _, s := range batch {
+			if s.answered() {
+				answered++
+			} else {
+				open = append(open, s.lock)
+			}
+		}
+		if answered == 0 {
+			return append(locks, open...)
 		}
 		// The nodes get as much time for other commands as the batch has taken.
 		pause = c.locker.now() - began
 	}
-	return putOff
+	return open
+}
+
+// sweeping is the part of one lock in a sweep.
+type sweeping struct {
+	lock     *Lock
+	replaced lease.Set // the nodes that are to be asked; none if the lock needs no check
+	check    *request  // nil if none of them was ready
+}
+
+// sweep checks the lock if its server was replaced on a node, and that node is ready.
+func (k *Lock) sweep() sweeping {
+	s := sweeping{lock: k}
+	k.step(func(now time.Duration) {
+		if !k.isWatchedLocked() {
+			return
+		}
+		s.replaced = k.replacedNodesLocked()
+		if ready := k.readyNodesLocked(); s.replaced&ready != 0 {
+			s.check = k.checkLocked(now, ready)
+		}
+	})
+	return s
+}
+
+// answered waits for the check, and reports whether each replaced node has granted or refused it.
+func (s sweeping) answered() bool {
+	if s.check == nil {
+		return false
+	}
+	s.check.awaitRest(context.Background(), s.lock.locker.config.Node.Timeout)
+	s.lock.mu.Lock()
+	defer s.lock.mu.Unlock()
+	for node := range s.replaced.All {
+		if vote := s.check.votes.vote[node]; vote != VoteGranted && vote != VoteRefused {
+			return !s.lock.held
+		}
+	}
+	return true
 }

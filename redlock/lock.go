@@ -146,7 +146,7 @@ func (k *Lock) Done() <-chan struct{} {
 // Context returns a context that ends when the lock ends, with the lock's Err as its cause.
 // It also ends with parent, and when you call the returned function. Call that when done.
 //
-// Until then the lock is watched: between renewals, the Locker checks that the nodes still have its
+// Until the context ends, the lock is watched: between renewals, the Locker checks that the nodes still have its
 // keys. With one or two watched locks it finds a deleted key within half a second; more locks take
 // turns. After a restart or failover it checks all of them as soon as it reaches the new server.
 //

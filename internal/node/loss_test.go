@@ -44,9 +44,16 @@ func TestHoldersLearnThatTheNewMasterOfASlotLacksTheirKeys(t *testing.T) {
 
 func TestAReplicaThatLacksTheKeysEndsNoLock(t *testing.T) {
 	t.Parallel()
-	s, err := servers.For(t).Server()
+	for _, rule := range []string{"+info", "-info"} {
+		t.Run(rule, func(t *testing.T) { t.Parallel(); checkOnALaggingReplica(t, rule) })
+	}
+}
+
+func checkOnALaggingReplica(t *testing.T, rule string) {
+	t.Helper()
+	s, err := servers.For(t).Server("user app on >secret ~* &* +@all " + rule)
 	require.NoError(t, err)
-	l := locker(t, s.Addr())
+	l := locker(t, "redis://app:secret@"+s.Addr())
 	var locks []*redlock.Lock
 	for _, shared := range []bool{false, true} {
 		k, err := l.TryAcquire(t.Context(), fmt.Sprint("shared ", shared), redlock.WithTTL(time.Hour), redlock.WithShared(shared))

@@ -14,9 +14,13 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// redialAfter is the age at which the connection to a Sentinel is replaced, since its address may
-// have come to lead to another group. There is no jitter, so that all are replaced together.
-const redialAfter = 20 * time.Second
+const (
+	// redialAfter is the age at which the connection to a Sentinel is replaced, since its address may
+	// have come to lead to another group. There is no jitter, so that all are replaced together.
+	redialAfter = 20 * time.Second
+	// redialIdle is the time without a question after which a router may have forgotten it.
+	redialIdle = 10 * time.Second
+)
 
 // sentinel speaks to one Sentinel of a group. Only questions cause traffic.
 type sentinel struct {
@@ -29,6 +33,7 @@ type sentinel struct {
 
 	turn      chan struct{} // held during a question; guards what follows
 	line      *line         // nil without one
+	askedAt   time.Duration
 	redialAt  time.Duration
 	redialled chan *line // gets its replacement, or nil; nil unless one is being dialled
 }
@@ -76,10 +81,12 @@ func (s *sentinel) askInTurn(unwanted <-chan struct{}) (r topology.Report, err e
 	return r, err
 }
 
-// redial replaces a line that is old. One that works stays until its replacement is ready, so a
+// redial replaces a line that is old or has been idle. One that works stays until its replacement is ready, so a
 // resolver that fails costs no answer.
 func (s *sentinel) redial() {
-	if now := s.group.clock.Elapsed(); s.line != nil && s.redialled == nil && now >= s.redialAt {
+	now := s.group.clock.Elapsed()
+	due := now >= min(s.redialAt, s.askedAt+redialIdle)
+	if s.askedAt = now; due && s.line != nil && s.redialled == nil {
 		redialled, done := make(chan *line, 1), make(chan struct{})
 		s.redialAt, s.redialled = now+redialAfter, redialled
 		s.group.wg.Go(func() {

@@ -1,6 +1,9 @@
 package admin_test
 
 import (
+	"context"
+	"errors"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -187,4 +190,47 @@ func TestBreakReturnsOneErrorForAllTokens(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.NotContains(t, err.Error(), "\n")
 	})
+}
+
+// One node is out of the operator's reach and one is far from it, so the holder sees a quorum for a while.
+func TestBreakDeletesWhatALivingHolderRestores(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Hour), redlock.WithShared(shared))
+			far := &lagging{}
+			operator := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr == c.Addrs()[2] {
+					return nil, errors.New("no route")
+				}
+				conn, err := c.Dial(ctx, network, addr)
+				if addr == c.Addrs()[1] {
+					far.Conn, conn = conn, far
+				}
+				return conn, err
+			}))
+			s := inspected(t, operator)
+			far.once = func() {
+				time.Sleep(10 * time.Millisecond)
+				assert.NoError(t, k.Renew(t.Context()))
+				time.Sleep(10 * time.Millisecond)
+			}
+			require.NoError(t, operator.Break(t.Context(), s))
+			requireOutcome(t, k.Renew(t.Context()), redlock.ErrLost)
+		})
+	}
+}
+
+// lagging is a connection that calls a function before its next write.
+type lagging struct {
+	net.Conn
+	once func()
+}
+
+func (l *lagging) Write(p []byte) (int, error) {
+	if once := l.once; once != nil {
+		l.once = nil
+		once()
+	}
+	return l.Conn.Write(p)
 }

@@ -227,8 +227,9 @@ func (s *Status) conclude() {
 // [redlock.ErrTaken]: inspect and break again. A node whose list could not be read counts as failed.
 //
 // Use it only if you know that the holder is dead. A living holder notices at its next check (see
-// [redlock.Lock.Context]) or renewal. Until then it works at the same time as the next holder. If one
-// of these was under way, the lock can even stay: inspect it again.
+// [redlock.Lock.Context]) or renewal. Until then it works at the same time as the next holder. It may
+// also restore keys during the break, so Break looks again and deletes these. If the holder keeps doing that, Break
+// returns [redlock.ErrTaken].
 //
 // Break waits for every node, up to the node timeout. It returns [redlock.ErrNoQuorum] if so few nodes confirmed that
 // the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
@@ -280,7 +281,43 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 			failed = cmp.Or(failed, a.release(ctx, key, value, s.Name))
 		}
 	}
-	return failed
+	if failed != nil || s.State != StateHeld {
+		return failed
+	}
+	return a.breakAgain(ctx, key, s)
+}
+
+// breakAgain deletes the keys that a living holder has restored. It does that on a node that has
+// lost them if the others still have them, as they do for a moment during a break.
+func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) error {
+	const rounds = 8
+	for round := 0; ; round++ {
+		now, err := a.inspect(ctx, "break", broken.Name)
+		if err != nil {
+			return nil //nolint:nilerr // A quorum has confirmed the deletion, and nothing says otherwise.
+		}
+		left := now[0]
+		left.Readers = slices.DeleteFunc(left.Readers, func(r Reader) bool {
+			return !slices.ContainsFunc(broken.Readers, func(old Reader) bool { return old.token.Reveal() == r.token.Reveal() })
+		})
+		// Other libraries restore nothing, and may give the next holder the same value.
+		writer := !broken.Shared && token.Owner(broken.Token()) != "" && len(left.holders()[broken.Token()]) > 0
+		switch {
+		case !writer && len(left.Readers) == 0:
+			return nil
+		case round == rounds && left.State == StateHeld && (left.Shared || left.Token() == broken.Token()):
+			return fmt.Errorf("%w: Break: the holder is alive, and keeps restoring its keys", redlock.ErrTaken)
+		case round == rounds:
+			return nil // They are on a minority, which refuses to delete them.
+		case writer:
+			err = a.release(ctx, key, broken.Token(), broken.Name)
+		default:
+			err = a.breakReaders(ctx, key, &Status{Name: broken.Name, Readers: left.Readers, Nodes: make([]NodeStatus, len(left.Nodes))})
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // release deletes a token on all nodes, and wakes a waiter where the key is free then.
