@@ -34,10 +34,11 @@ type checker struct {
 	// freeAt is when the next turns may be taken, earliest first. Only serve uses it.
 	freeAt [checkTurns]time.Duration
 
-	mu      sync.Mutex // guards what follows; no other mutex is taken under it but that of a gate
-	due     list.List  // of *Lock, in the order in which they came due
-	serving bool
-	sweep   sweepState
+	mu         sync.Mutex // guards what follows; no other mutex is taken under it but that of a gate
+	due        list.List  // of *Lock, in the order in which they came due
+	serving    bool
+	sweep      sweepState
+	replacedAt time.Duration // when a server was last replaced
 }
 
 // sweepState says whether a sweep is running, and whether another must follow.
@@ -113,7 +114,14 @@ func (c *checker) serverReplaced() {
 	if c.sweep == noSweep && c.locker.ops.Enter() {
 		go c.keepSweeping()
 	}
-	c.sweep = sweepWanted
+	c.sweep, c.replacedAt = sweepWanted, c.locker.now()
+}
+
+// replacedSince reports whether the server of any node has been replaced at that time or later.
+func (c *checker) replacedSince(t time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.replacedAt >= t
 }
 
 // takeSweep returns the state, and notes that the caller starts a sweep if one is wanted. Otherwise

@@ -72,3 +72,22 @@ func TestAStaleConnectionCostsNoOperation(t *testing.T) {
 		})
 	}
 }
+
+func TestAReleaseThatIsSentTwiceToARestartedServerIsNoLoss(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		var epoch atomic.Int32
+		l := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.Dial(ctx, network, addr)
+			opened := epoch.Load()
+			return staleConn{conn, func() bool { return epoch.Load() != opened }, net.Conn.Write}, err
+		}))
+		k := acquired(t, l, job)
+		c.Node(0).Stop()
+		require.NoError(t, c.Node(0).Restart())
+		time.Sleep(time.Second)
+		synctest.Wait()
+		epoch.Add(1)
+		require.NoError(t, k.Release(t.Context()))
+	})
+}

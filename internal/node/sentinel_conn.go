@@ -81,8 +81,8 @@ func (s *sentinel) askInTurn(unwanted <-chan struct{}) (r topology.Report, err e
 	return r, err
 }
 
-// redial replaces a line that is old or has been idle. One that works stays until its replacement is ready, so a
-// resolver that fails costs no answer.
+// redial replaces a line that is old or has been idle. One that works stays until its replacement
+// is ready, so a resolver that fails costs no answer.
 func (s *sentinel) redial() {
 	now := s.group.clock.Elapsed()
 	due := now >= min(s.redialAt, s.askedAt+redialIdle)
