@@ -29,7 +29,7 @@ import (
 
 // The packages whose tests are run, after those of the package that has the
 // bug.
-const fast = "./clock ./internal/token ./internal/scripts ./internal/testkit/sim ./internal/topology ./pool ./redlock ./redlock/admin ./internal/node"
+const fast = "./clock ./internal/token ./internal/scripts ./internal/follow ./internal/topology ./internal/testkit/sim ./pool ./redlock ./redlock/admin ./internal/node"
 
 // tries is how often the tests must be red without any mutant to stop the hunt.
 const tries = 3
