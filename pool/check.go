@@ -64,6 +64,8 @@ func (f *follower) stop() {
 
 // handleLocked tells the policy of an event, unless l has ended, and starts what it asks for. The
 // steps Retry, Drain and Switch are left to the caller.
+//
+//nolint:contextcheck,nolintlint // What it starts belongs to the pool, and not to the call that has caused it.
 func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 	if p.link != l {
 		return follow.Action{}

@@ -20,11 +20,13 @@ type checking struct {
 // isWatchedLocked reports whether somebody would be told of a loss, through Done or a context. It
 // forgets the contexts that it finds to have ended with their parent.
 func (k *Lock) isWatchedLocked() bool {
-	for ctx := range k.followers {
-		if ctx.Err() == nil {
+	for done := range k.followers {
+		select {
+		case <-done:
+			delete(k.followers, done)
+		default:
 			return k.held
 		}
-		delete(k.followers, ctx)
 	}
 	return false
 }

@@ -55,7 +55,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	waited    time.Duration // for others, before the attempt; 0: there were none
 	waitedFor string        // the key that they had or wanted
 
-	followers map[context.Context]context.CancelCauseFunc // contexts that end with the lock
+	followers map[<-chan struct{}]context.CancelCauseFunc // contexts that end with the lock, by their Done
 	notifying sync.WaitGroup                              // calls of the observer about this lock; Release waits for them
 }
 
@@ -161,13 +161,13 @@ func (k *Lock) Context(parent context.Context) (context.Context, context.CancelF
 			return
 		}
 		if k.followers == nil {
-			k.followers = make(map[context.Context]context.CancelCauseFunc)
+			k.followers = make(map[<-chan struct{}]context.CancelCauseFunc)
 		}
-		k.followers[ctx] = cancel
+		k.followers[ctx.Done()] = cancel
 	})
 	return ctx, func() {
 		k.mu.Lock()
-		delete(k.followers, ctx)
+		delete(k.followers, ctx.Done())
 		k.mu.Unlock()
 		cancel(context.Canceled)
 	}

@@ -210,12 +210,14 @@ func TestBreakDeletesWhatALivingHolderRestores(t *testing.T) {
 				return conn, err
 			}))
 			s := inspected(t, operator)
+			renewed := errors.New("not renewed")
 			far.once = func() {
 				time.Sleep(10 * time.Millisecond)
-				assert.NoError(t, k.Renew(t.Context()))
+				renewed = k.Renew(t.Context())
 				time.Sleep(10 * time.Millisecond)
 			}
 			require.NoError(t, operator.Break(t.Context(), s))
+			require.NoError(t, renewed)
 			requireOutcome(t, k.Renew(t.Context()), redlock.ErrLost)
 		})
 	}
