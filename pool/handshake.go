@@ -49,7 +49,7 @@ func (p *Pool) loadScripts(ctx context.Context, l *link) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
 	stop, needed := context.AfterFunc(ctx, l.cut), p.neededScripts()
-	err := cmp.Or(l.sendScripts(needed), l.conn.Flush(), l.wire.flush())
+	err := l.flushGreeting(l.sendScripts(needed))
 	for i := 0; err == nil && i < len(needed); i++ {
 		hash, refused := redis.String(l.conn.ReceiveWithTimeout(0))
 		err = l.loaded(needed[i], hash, refused)
@@ -88,13 +88,7 @@ func (l *link) loaded(script *scripts.Script, hash string, err error) error {
 
 // handshake loads scripts and reads the server's identity, in one round trip.
 func (l *link) handshake(needed []*scripts.Script) error {
-	err := l.sendScripts(needed)
-	err = cmp.Or(err, l.conn.Send("DBSIZE"), l.conn.Send("INFO"), l.conn.Flush(), l.wire.flush())
-	if err != nil && l.wire != nil { // the reason may have come before; after a write of its own, redigo closes the connection
-		_, reason := l.conn.ReceiveWithTimeout(0)
-		err = cmp.Or(reason, err)
-	}
-	if err != nil {
+	if err := l.flushGreeting(cmp.Or(l.sendScripts(needed), l.conn.Send("DBSIZE"), l.conn.Send("INFO"))); err != nil {
 		return err
 	}
 	var refused, lastWords error

@@ -43,7 +43,6 @@ func TestReadersRunTogetherAndAreShownAndBroken(t *testing.T) {
 		assert.NotContains(t, stdout+stderr, token)
 	}
 	for _, p := range []*process{ann, bob} {
-		require.NoError(t, p.stdin.Close())
-		assert.Equal(t, exitLost, p.status())
+		assert.Equal(t, exitLost, p.status(), "it notices the break by itself")
 	}
 }
