@@ -20,6 +20,7 @@ import (
 type group struct {
 	standalone
 	masterName string
+	listed     []string    // the endpoints of the Sentinels in the URL
 	template   pool.Config // of a Sentinel
 	timeout    time.Duration
 	clock      clock.Clock
@@ -36,16 +37,15 @@ type group struct {
 func newGroup(c pool.Config, name string, sentinels []pool.Config) (Node, error) {
 	g := &group{masterName: name, template: sentinels[0], timeout: c.Timeout, clock: c.Clock, sentinels: map[string]*sentinel{}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	var listed []string
 	for _, config := range sentinels {
 		p, err := pool.New(config)
 		if err != nil {
 			return nil, err
 		}
-		listed = append(listed, p.Host())
+		g.listed = append(g.listed, p.Host())
 		g.sentinels[p.Host()] = g.newSentinel(p.Host(), p)
 	}
-	g.view = topology.NewGroup(listed, c.FailoverGuard > 0, c.Timeout/4)
+	g.view = topology.NewGroup(g.listed, c.FailoverGuard > 0, c.Timeout/4)
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext
 	}
@@ -67,7 +67,11 @@ func (g *group) Close() error {
 	return err
 }
 
-func (g *group) locate(ctx context.Context, _ string) (guide.Destination, error) {
+// locate finds the master. The pools of a roll call inherit it, and each of those is for one server.
+func (g *group) locate(ctx context.Context, endpoint string) (guide.Destination, error) {
+	if endpoint+"/"+g.masterName != g.Host() {
+		return guide.Destination{Ways: []topology.Way{{Endpoint: endpoint}}}, nil
+	}
 	m, err := g.poll(ctx)
 	if err != nil {
 		return guide.Destination{}, err
@@ -132,7 +136,7 @@ func (g *group) poll(ctx context.Context) (topology.Master, error) {
 func (g *group) askLocked(poll *topology.Poll, endpoint string, unwanted <-chan struct{}, answered chan<- struct{}) {
 	s := g.sentinels[endpoint]
 	if s == nil {
-		s = g.discoveredLocked(endpoint)
+		s = g.newSentinel(endpoint, g.poolOfLocked(endpoint))
 		g.sentinels[endpoint] = s
 	}
 	g.wg.Go(func() {
@@ -147,12 +151,18 @@ func (g *group) askLocked(poll *topology.Poll, endpoint string, unwanted <-chan 
 	})
 }
 
-// discoveredLocked returns a Sentinel that the URL does not list. It is reached like those that it does.
-func (g *group) discoveredLocked(endpoint string) *sentinel {
+// poolOf returns a new pool for a Sentinel. One that the URL does not list is reached like the others.
+func (g *group) poolOf(endpoint string) *pool.Pool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.poolOfLocked(endpoint)
+}
+
+func (g *group) poolOfLocked(endpoint string) *pool.Pool {
 	c, to := g.template, guide.Destination{Ways: []topology.Way{g.view.Way(endpoint)}}
 	guide.Of(&c).Locate = func(context.Context, string) (guide.Destination, error) { return to, nil }
 	p, _ := pool.New(c) // newGroup has made a pool of the template.
-	return g.newSentinel(endpoint, p)
+	return p
 }
 
 // dismissLocked closes the connections to Sentinels that are no longer needed.

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/info"
+)
+
+// A Roster is what the servers behind a node have said of themselves and of each other. It holds
+// observations only: package admin judges them.
+type Roster struct {
+	Overseer Overseer
+	Entries  []Entry // Sentinels first, and each master before its replicas
+	// Witnesses is how many there are, including those without an entry.
+	Witnesses int
+	// Quorum is how many Sentinels must agree that the master is down.
+	Quorum int
+	// Omitted counts the servers that exist but have no entry, because nobody tells their addresses
+	// or there are too many.
+	Omitted int
+	// Hidden is why servers may be missing from all counts, above all those that are down.
+	Hidden error
+}
+
+// Overseer says who would replace a master.
+type Overseer uint8
+
+// The overseers.
+const (
+	Unseen Overseer = iota // nobody, or something that clients cannot see
+	BySentinels
+	ByCluster
+)
+
+// Role is the job of a server, according to the one that has announced it.
+type Role uint8
+
+// The roles.
+const (
+	AsMaster Role = iota
+	AsReplica
+	AsSentinel
+)
+
+// An Entry is one server of a [Roster].
+type Entry struct {
+	Endpoint string
+	ID       string // by which the witnesses know it; may be empty
+	Role     Role
+	Shard    string // the same for a master and its replicas
+	Carries  bool   // its shard can get locks
+	Flagged  bool   // a witness takes it for down
+
+	Err   error       // why it has not answered; the fields below are then zero
+	Info  info.Fields // empty if INFO is denied
+	Clock Reading
+	// Vote is the same for witnesses that name the same masters. It is empty if the server is no
+	// witness, or may not be asked.
+	Vote  string
+	Names []string // the endpoints of those masters
+}
+
+// A Reading is a server's clock. The zero value means that it is unknown.
+type Reading struct {
+	Offset time.Duration // the server's time when ours was 0
+	Margin time.Duration // by how much that may be wrong, because the reply took time
+}
+
+// Leading returns a witness whose vote has the most supporters, and how many they are. The witness
+// is nil if none has voted.
+func (r *Roster) Leading() (witness *Entry, supporters int) {
+	votes := make(map[string]int)
+	for i := range r.Entries {
+		if e := &r.Entries[i]; e.Vote != "" {
+			if votes[e.Vote]++; votes[e.Vote] > supporters {
+				witness, supporters = e, votes[e.Vote]
+			}
+		}
+	}
+	return witness, supporters
+}

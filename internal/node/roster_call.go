@@ -1,0 +1,161 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/topology"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// maxEntries bounds each list of servers that a roll call asks. They are all asked at once, so that
+// many hung servers take no longer than one.
+const maxEntries = 128
+
+// ErrNotAsked is the error of an [Entry] that this client has no means to dial.
+var ErrNotAsked = errors.New("a redigo pool can dial one server only")
+
+var errImpostor = errors.New("from here, the address leads to another server than was announced")
+
+// rollCall gathers a [Roster]. Each question has a connection of its own, so it delays no lock.
+type rollCall struct {
+	clock   clock.Clock
+	timeout time.Duration
+	// open returns a pool for an endpoint, which the caller closes.
+	open func(endpoint string) (*pool.Pool, error)
+}
+
+// Roster asks the servers behind a node, beginning with via, whose INFO is shown if it has replied.
+// The roster of a lone server is empty, and costs nothing.
+func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fields) Roster {
+	c := rollCall{clock: s.Clock, timeout: s.Node.Timeout}
+	slotMap, _ := via.Cluster()
+	clustered := slotMap != nil || shown["cluster_enabled"] == "1"
+	switch n := n.(type) {
+	case *group:
+		c.open = func(endpoint string) (*pool.Pool, error) { return n.Member(endpoint, nil) }
+		return c.ofGroup(ctx, n)
+	case *cluster:
+		c.open = func(endpoint string) (*pool.Pool, error) { return n.seed.Member(endpoint, nil) }
+		clustered = clustered || n.isActive()
+	default:
+		c.open = func(string) (*pool.Pool, error) { return nil, ErrNotAsked }
+	}
+	if clustered {
+		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
+		return c.ofCluster(ctx, slices.Insert(others, 0, via), s.KeyPrefix)
+	}
+	return c.ofReplicated(ctx, via, shown)
+}
+
+// ofReplicated returns the roster of a master that no witness watches.
+func (c rollCall) ofReplicated(ctx context.Context, master *pool.Pool, shown info.Fields) (r Roster) {
+	replicas := parseReplicas(shown)
+	if len(replicas) == 0 {
+		return r
+	}
+	e := Entry{Endpoint: master.Host(), Carries: true}
+	e.Err = c.converse(ctx, master, e.describer(c.clock))
+	r.Entries = append(r.Entries, e)
+	c.addReplicas(ctx, &r, master.Host(), replicas)
+	for i := range r.Entries[1:] {
+		// The master shows the address from which a replica has connected. Here it may be anybody's.
+		replica := &r.Entries[1+i]
+		if role := replica.Info["role"]; role == "master" || role != "" && replica.Info["master_replid"] != shown["master_replid"] {
+			replica.fail(errImpostor)
+		}
+	}
+	return r
+}
+
+// addReplicas asks the replicas that the server at an endpoint has announced.
+func (c rollCall) addReplicas(ctx context.Context, r *Roster, announcer string, replicas []Entry) {
+	replicas = r.limit(replicas)
+	askEach(replicas, func(e *Entry) {
+		e.Role, e.Carries = AsReplica, true
+		c.visit(ctx, e, topology.Addresses(announcer, e.Endpoint), e.describer(c.clock))
+	})
+	r.Entries = append(r.Entries, replicas...)
+}
+
+// limit returns as many entries as may be asked, and counts the others as omitted.
+func (r *Roster) limit(entries []Entry) []Entry {
+	kept := min(len(entries), maxEntries)
+	r.Omitted += len(entries) - kept
+	return entries[:kept]
+}
+
+func askEach(entries []Entry, ask func(*Entry)) {
+	var wg sync.WaitGroup
+	for i := range entries {
+		wg.Go(func() { ask(&entries[i]) })
+	}
+	wg.Wait()
+}
+
+// visit talks to the server of an entry at the first address that works, which becomes its endpoint.
+// If none does, the first address and its error are kept.
+func (c rollCall) visit(ctx context.Context, e *Entry, addresses []string, talk func(redis.Conn) error) {
+	var first error
+	for _, e.Endpoint = range addresses {
+		p, err := c.open(e.Endpoint)
+		if err == nil {
+			err = c.converse(ctx, p, talk)
+			_ = p.Close() // It returns no error.
+		}
+		if err == nil {
+			return
+		}
+		first = cmp.Or(first, err)
+	}
+	e.Endpoint = addresses[0]
+	e.fail(first)
+}
+
+// fail discards what a server has said before the error.
+func (e *Entry) fail(err error) {
+	e.Err, e.Info, e.Clock, e.Vote, e.Names = err, nil, Reading{}, "", nil
+}
+
+// converse gives talk a new connection for two node timeouts, which allow a dozen round trips.
+func (c rollCall) converse(ctx context.Context, p *pool.Pool, talk func(redis.Conn) error) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	conn, err := p.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	timer := time.AfterFunc(2*c.timeout, hangUp) // The connections of a tunnel may have no deadlines.
+	if err = talk(conn); !timer.Stop() && err != nil {
+		return pool.ErrTimeout
+	}
+	return secret.Cleaned(err)
+}
+
+// describer returns a conversation that reads INFO and TIME. What is denied stays unknown.
+func (e *Entry) describer(ours clock.Clock) func(redis.Conn) error {
+	return func(conn redis.Conn) error {
+		text, err := redis.String(conn.Do("INFO"))
+		if err != nil && (!refused(err) || refusal.Of(err) == refusal.LoggedOut) {
+			return err
+		}
+		e.Info = info.Parse(text)
+		r := pool.Reply{Sent: ours.Elapsed()}
+		r.Value, r.Err = conn.Do("TIME")
+		r.Received = ours.Elapsed()
+		if e.Clock = ReadClock(r); refused(r.Err) {
+			return nil
+		}
+		return r.Err
+	}
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// ofCluster has one of the informants list the members, and then asks each of those.
+func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
+	const tries = 3
+	r := Roster{Overseer: ByCluster}
+	var members []Entry
+	for _, p := range informants[:min(len(informants), tries)] {
+		if members, r.Hidden = c.listMembers(ctx, p, keyPrefix); len(members) > 0 {
+			break
+		}
+	}
+	// The shards that carry locks come first, so that the limit omits others.
+	last := map[bool]int{false: 1}
+	slices.SortFunc(members, func(a, b Entry) int {
+		return cmp.Or(last[a.Carries]-last[b.Carries], strings.Compare(a.Shard, b.Shard), cmp.Compare(a.Role, b.Role), strings.Compare(a.Endpoint, b.Endpoint))
+	})
+	r.Witnesses, r.Entries = len(members), r.limit(members)
+	askEach(r.Entries, func(e *Entry) { c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix)) })
+	return r
+}
+
+// listMembers returns the members that a server knows, and why there may be more.
+func (c rollCall) listMembers(ctx context.Context, p *pool.Pool, keyPrefix string) (members []Entry, hidden error) {
+	if member, err := c.open(p.Host()); err == nil { // Only such a pool admits the map of a large cluster.
+		defer func() { _ = member.Close() }() // It returns no error.
+		p = member
+	}
+	err := c.converse(ctx, p, func(conn redis.Conn) error {
+		reply, err := conn.Do("CLUSTER", "SLOTS")
+		s, err := guide.ReadMap(reply, err, p.Host())
+		if err != nil {
+			return err
+		}
+		text, err := redis.String(conn.Do("CLUSTER", "NODES"))
+		listed := parseClusterNodes(text)
+		if members = mergeMembers(s.Map, listed, keyPrefix); len(listed) == 0 {
+			hidden = fmt.Errorf("CLUSTER NODES: %w", cmp.Or(secret.Cleaned(err), errors.New("malformed reply")))
+		}
+		return nil
+	})
+	return members, cmp.Or(err, hidden)
+}
+
+// mergeMembers joins the slot map, which has the addresses that clients dial, and the members of
+// CLUSTER NODES, which include those that are down or have no slots.
+func mergeMembers(m slots.Map, listed []Entry, keyPrefix string) []Entry {
+	members, index := listed, make(map[string]int)
+	for i := range members {
+		index[members[i].ID] = i
+	}
+	carrying := make(map[string]bool)
+	for _, r := range m.Ranges {
+		shard := identityOf(r.Members[0])
+		carrying[shard] = carrying[shard] || getsLocks(r, keyPrefix)
+		for i, member := range r.Members {
+			id := identityOf(member)
+			if _, known := index[id]; !known {
+				index[id], members = len(members), append(members, Entry{ID: member.ID})
+			}
+			e := &members[index[id]]
+			if e.Endpoint, e.Shard, e.Role = member.Endpoint, shard, AsMaster; i > 0 {
+				e.Role = AsReplica
+			}
+		}
+	}
+	for i := range members {
+		members[i].Carries = carrying[members[i].Shard]
+	}
+	return members
+}
+
+// identityOf falls back on the endpoint, because some services show no ids.
+func identityOf(m slots.Member) string {
+	if strings.Trim(m.ID, "0") == "" {
+		return m.Endpoint
+	}
+	return m.ID
+}
+
+func getsLocks(r slots.Range, keyPrefix string) bool {
+	slot := slots.Of(keyPrefix)
+	return !HasHashTag(keyPrefix) || r.First <= slot && slot <= r.Last
+}
+
+// HasHashTag reports whether a key prefix puts all its keys into one slot.
+func HasHashTag(keyPrefix string) bool {
+	_, rest, _ := strings.Cut(keyPrefix, "{")
+	return strings.Index(rest, "}") > 0
+}
+
+// memberHearing returns the conversation with a member. Its vote is the set of masters that get
+// locks, and not their slots, so that resharding is no disagreement.
+func (c rollCall) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
+	return func(conn redis.Conn) error {
+		if err := e.describer(c.clock)(conn); err != nil {
+			return err
+		}
+		s, err := guide.AskCluster(conn.Do, e.Endpoint)
+		switch {
+		case err != nil, s.HidesMap:
+			return err
+		case !s.Clustered, s.NodeID != "" && strings.Trim(e.ID, "0") != "" && s.NodeID != e.ID:
+			return errImpostor
+		}
+		var ids []string
+		for _, r := range s.Map.Ranges {
+			if getsLocks(r, keyPrefix) {
+				ids, e.Names = append(ids, identityOf(r.Members[0])), append(e.Names, r.Members[0].Endpoint)
+			}
+		}
+		slices.Sort(ids)
+		slices.Sort(e.Names)
+		e.Vote, e.Names = fmt.Sprint(slices.Compact(ids)), slices.Compact(e.Names)
+		return nil
+	}
+}

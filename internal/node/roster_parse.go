@@ -1,0 +1,77 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// ReadClock reads the reply to TIME.
+func ReadClock(reply pool.Reply) Reading {
+	const latest = 1 << 32 // A later time would overflow a duration.
+	now, err := redis.Int64s(reply.Value, reply.Err)
+	if err != nil || len(now) != 2 || now[0] <= 0 || now[0] > latest || now[1] < 0 || now[1] >= 1e6 {
+		return Reading{}
+	}
+	margin := (reply.Received - reply.Sent) / 2
+	return Reading{time.Duration(now[0])*time.Second + time.Duration(now[1])*time.Microsecond - reply.Sent - margin, margin}
+}
+
+// parseReplicas returns the replicas in a master's INFO, from lines such as
+// "slave0:ip=10.0.0.2,port=6379,state=online".
+func parseReplicas(fields info.Fields) (replicas []Entry) {
+	for i := 0; fields["slave"+strconv.Itoa(i)] != ""; i++ {
+		values := make(map[string]string)
+		for pair := range strings.SplitSeq(fields["slave"+strconv.Itoa(i)], ",") {
+			name, value, _ := strings.Cut(pair, "=")
+			values[name] = value
+		}
+		if endpoint := endpointOf(values["ip"], values["port"]); endpoint != "" {
+			replicas = append(replicas, Entry{Endpoint: endpoint})
+		}
+	}
+	return replicas
+}
+
+// parseInstances reads the reply to SENTINEL SENTINELS or SENTINEL REPLICAS.
+func parseInstances(reply []any) (instances []Entry) {
+	for _, instance := range reply {
+		fields, _ := redis.StringMap(instance, nil)
+		if endpoint := endpointOf(fields["ip"], fields["port"]); endpoint != "" {
+			instances = append(instances, Entry{Endpoint: endpoint, ID: fields["runid"], Flagged: hasFlag(fields["flags"], "s_down")})
+		}
+	}
+	return instances
+}
+
+// parseClusterNodes reads the reply to CLUSTER NODES, whose lines begin with
+// "ID HOST:PORT@BUS FLAGS MASTER". A member without an address gets its id as the endpoint.
+func parseClusterNodes(text string) (members []Entry) {
+	const leastFields, longestID = 8, 64
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) < leastFields || len(fields[0]) > longestID || hasFlag(fields[2], "handshake") {
+			continue
+		}
+		id, flags := fields[0], fields[2]
+		e := Entry{Endpoint: id, ID: id, Shard: id, Flagged: hasFlag(flags, "fail") || hasFlag(flags, "fail?")}
+		address, _, _ := strings.Cut(fields[1], "@")
+		if colon := strings.LastIndexByte(address, ':'); colon > 0 { // An IPv6 address has no brackets here.
+			e.Endpoint = cmp.Or(endpointOf(address[:colon], address[colon+1:]), id)
+		}
+		if hasFlag(flags, "slave") {
+			e.Role, e.Shard = AsReplica, fields[3]
+		}
+		members = append(members, e)
+	}
+	return members
+}
+
+func hasFlag(flags, flag string) bool { return slices.Contains(strings.Split(flags, ","), flag) }

@@ -1,0 +1,181 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/topology"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+var errNameless = errors.New("the URL does not list it, and it does not tell who it is: allow SENTINEL MYID")
+
+// statement is what one Sentinel knows of its group.
+type statement struct {
+	topology.Report
+	flagsMaster     bool // it takes the master for down
+	peers, replicas []Entry
+	hidden          error // why it has not listed the replicas
+}
+
+// sentinelCall is the part of a roll call that asks Sentinels.
+type sentinelCall struct {
+	rollCall
+	masterName string
+
+	mu   sync.Mutex           // guards said while Sentinels are being asked
+	said map[string]statement // by endpoint
+}
+
+// ofGroup asks the listed Sentinels, those that they announce, the master and its replicas, in turn.
+func (c rollCall) ofGroup(ctx context.Context, g *group) Roster {
+	s := &sentinelCall{rollCall: c, masterName: g.masterName, said: make(map[string]statement)}
+	s.open = func(endpoint string) (*pool.Pool, error) { return g.poolOf(endpoint), nil }
+	r := Roster{Overseer: BySentinels}
+	s.addListed(ctx, &r, g.listed)
+	s.addAnnounced(ctx, &r)
+	s.noteVotes(&r)
+	leading, _ := r.Leading()
+	if leading == nil {
+		return r
+	}
+	witness, said := leading.Endpoint, s.said[leading.Endpoint]
+	master := Entry{Carries: true, Flagged: said.flagsMaster}
+	c.visit(ctx, &master, topology.Addresses(witness, said.Master.Endpoint), master.describer(c.clock))
+	r.Entries = append(r.Entries, master)
+	if said.hidden != nil {
+		r.Hidden, witness, said.replicas = said.hidden, master.Endpoint, parseReplicas(master.Info)
+	}
+	c.addReplicas(ctx, &r, witness, said.replicas)
+	return r
+}
+
+func (s *sentinelCall) addListed(ctx context.Context, r *Roster, endpoints []string) {
+	listed := make([]Entry, len(endpoints))
+	for i, endpoint := range endpoints {
+		listed[i] = Entry{Endpoint: endpoint, Role: AsSentinel}
+	}
+	listed = r.limit(listed)
+	askEach(listed, func(e *Entry) { s.visit(ctx, e, []string{e.Endpoint}, s.hearing(e, false)) })
+	for i := range listed {
+		s.addOnce(r, &listed[i])
+	}
+	r.Witnesses = max(r.Witnesses, len(r.Entries)+r.Omitted)
+}
+
+// addAnnounced adds the Sentinels that have not answered at a listed address.
+func (s *sentinelCall) addAnnounced(ctx context.Context, r *Roster) {
+	var peers []Entry
+	addresses, answered := make(map[string][]string), 0
+	for i := range r.Entries {
+		witness := &r.Entries[i]
+		if witness.Err == nil {
+			answered++
+		}
+		for _, peer := range s.said[witness.Endpoint].peers {
+			at := topology.Addresses(witness.Endpoint, peer.Endpoint)
+			same := func(e Entry) bool { return e.ID != "" && e.ID == peer.ID || slices.Contains(at, e.Endpoint) }
+			if known := slices.IndexFunc(r.Entries, same); known >= 0 {
+				r.Entries[known].Flagged = r.Entries[known].Flagged || peer.Flagged
+			} else if len(peers) < maxEntries && !slices.ContainsFunc(peers, same) {
+				peer.Role, addresses[peer.Endpoint] = AsSentinel, at
+				peers = append(peers, peer)
+			}
+		}
+	}
+	if answered >= r.Witnesses {
+		return // These peers are listed Sentinels that hide their ids.
+	}
+	askEach(peers, func(e *Entry) { s.visit(ctx, e, addresses[e.Endpoint], s.hearing(e, true)) })
+	for i := range peers {
+		if peers[i].Err == nil {
+			s.addOnce(r, &peers[i])
+		}
+	}
+	// A dead Sentinel cannot show that it is listed under another name, so the size of the group decides.
+	for i := range peers {
+		if peers[i].Err != nil && len(r.Entries) < r.Witnesses {
+			r.Entries = append(r.Entries, peers[i])
+		}
+	}
+	r.Witnesses = max(r.Witnesses, len(r.Entries))
+	r.Omitted = r.Witnesses - len(r.Entries)
+}
+
+// addOnce adds a Sentinel, unless it has already answered at another address.
+func (s *sentinelCall) addOnce(r *Roster, e *Entry) {
+	identity := func(e *Entry) string { return cmp.Or(s.said[e.Endpoint].ID, s.said[e.Endpoint].Process, e.Endpoint) }
+	if slices.ContainsFunc(r.Entries, func(other Entry) bool { return identity(&other) == identity(e) }) {
+		return
+	}
+	said := s.said[e.Endpoint]
+	r.Entries = append(r.Entries, *e)
+	r.Witnesses, r.Quorum = max(r.Witnesses, 1+said.Others), max(r.Quorum, said.Quorum)
+}
+
+// noteVotes gives each Sentinel, as its vote, the endpoint of the first one that names the same master.
+func (s *sentinelCall) noteVotes(r *Roster) {
+	for i := range r.Entries {
+		e := &r.Entries[i]
+		claim := s.said[e.Endpoint].Master
+		agrees := func(other Entry) bool {
+			return other.Err == nil && topology.SameMaster(e.Endpoint, claim, other.Endpoint, s.said[other.Endpoint].Master)
+		}
+		if e.Err == nil {
+			e.Vote, e.Names = r.Entries[slices.IndexFunc(r.Entries, agrees)].Endpoint, topology.Addresses(e.Endpoint, claim.Endpoint)[:1]
+		}
+	}
+}
+
+// hearing returns the conversation with a Sentinel. As in a poll, an announced one must prove who it is.
+func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error {
+	return func(conn redis.Conn) error {
+		said, err := hear(conn, s.masterName)
+		switch {
+		case err != nil:
+			return explained(err)
+		case announced && said.ID == "" && said.Process == "":
+			return errNameless
+		case announced && said.ID != "" && said.ID != e.ID:
+			return errImpostor
+		}
+		e.ID = cmp.Or(said.ID, e.ID)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.said[e.Endpoint] = said
+		return nil
+	}
+}
+
+// hear asks a Sentinel all that it knows. Only the commands that locking needs must be allowed.
+func hear(conn redis.Conn, name string) (said statement, err error) {
+	in, err := introduce(conn)
+	if err != nil {
+		return said, err
+	}
+	in.hidesPeers = true // A report has no flags, so those are read below.
+	if said.Report, err = in.report(conn, name); err != nil {
+		return said, err
+	}
+	master, err := redis.StringMap(conn.Do("SENTINEL", "MASTER", name))
+	if err != nil {
+		return said, err
+	}
+	said.flagsMaster = hasFlag(master["flags"], "s_down")
+	peers, err := redis.Values(conn.Do("SENTINEL", "SENTINELS", name))
+	if err != nil && !refused(err) {
+		return said, err
+	}
+	replicas, err := redis.Values(conn.Do("SENTINEL", "REPLICAS", name))
+	if refused(err) {
+		said.hidden, err = fmt.Errorf("SENTINEL REPLICAS: %w", explained(err)), nil
+	}
+	said.peers, said.replicas = parseInstances(peers), parseInstances(replicas)
+	return said, err
+}
