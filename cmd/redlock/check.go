@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/urfave/cli/v3"
 
@@ -17,9 +18,10 @@ func newCheck(after rest) *cli.Command {
 		Name:  "check",
 		Usage: "check whether the nodes are fit to hold locks",
 		Description: `Looks at the settings and the state of every node, and acquires, renews and releases
-a lock with a random name there. Each finding says what is wrong, what it endangers,
-and how to fix it. The verdict says which accidents the setup survives, and which
-change would help most. Give check the guards that your clients have.
+a lock with a random name there. It also asks the Sentinels, replicas and cluster
+members behind each node. Each finding says what is wrong, what it endangers, and how
+to fix it. The verdict says which accidents the setup survives, and which change would
+help most. Give check the guards and the key prefix that your clients have.
 
 The exit status is 1 if there are errors, and with --strict also if there are
 warnings. A warning becomes a problem when something else fails.`,
@@ -52,8 +54,8 @@ warnings. A warning becomes a problem when something else fails.`,
 	}
 }
 
-// reportText shows a report to people: the nodes that reply, and a paragraph for each problem,
-// the worst first, with the nodes that have it.
+// reportText shows a report to people: the nodes that reply, their members, and a paragraph for
+// each problem, the worst first, with the nodes that have it.
 func reportText(r *admin.Report) string {
 	var t strings.Builder
 	for _, f := range r.Findings {
@@ -61,6 +63,7 @@ func reportText(r *admin.Report) string {
 			fmt.Fprintf(&t, "%s  %s\n", f.Node, harmless(f.Seen))
 		}
 	}
+	t.WriteString(membersText(r.Members))
 	counts := make(map[admin.Level]int)
 	for level := admin.LevelError; level > admin.LevelOK; level-- {
 		for i, f := range r.Findings {
@@ -85,7 +88,25 @@ func reportText(r *admin.Report) string {
 	return t.String() + verdictText(&r.Verdict)
 }
 
+// membersText returns a table for each node that has members.
+func membersText(members []admin.Member) string {
+	var t strings.Builder
+	table := tabwriter.NewWriter(&t, 0, 0, 2, ' ', 0)
+	for i, m := range members {
+		if i == 0 || m.Node != members[i-1].Node {
+			_, _ = fmt.Fprintf(table, "\nmembers of %s:\n", m.Node)
+		}
+		_, _ = fmt.Fprintf(table, "  %s\t%s\t%s\t%s\n", m.Role, harmless(m.Addr), m.State, harmless(m.Seen))
+	}
+	_ = table.Flush() // A Builder accepts every write.
+	return t.String()
+}
+
 func verdictText(v *admin.Verdict) string {
+	failover := string(v.Failover)
+	if v.NoReplicas {
+		failover += " (no node has a replica)"
+	}
 	text := fmt.Sprintf(`
 verdict, if every client has the same guards as this command:
   locks are available after the loss of a server  %s
@@ -93,9 +114,12 @@ verdict, if every client has the same guards as this command:
   one holder at a time after a failover           %s
   one holder at a time after FLUSHALL             %s
   one holder at a time when memory is full        %s
-`, v.NodeLoss, v.Restart, v.Failover, v.Flush, v.FullMemory)
+`, v.NodeLoss, v.Restart, failover, v.Flush, v.FullMemory)
 	if v.Advice != "" {
 		text += "what would help most: " + v.Advice + "\n"
+	}
+	if v.AdviceFlags != "" {
+		text += harmless("  command:  " + v.AdviceFlags + "\n  Go:       " + v.AdviceGo + "\n")
 	}
 	return text
 }
@@ -104,6 +128,15 @@ type checkReport struct {
 	Worst    string          `json:"worst"`
 	Findings []findingReport `json:"findings"`
 	Verdict  verdictReport   `json:"verdict"`
+	Members  []memberReport  `json:"members,omitempty"`
+}
+
+type memberReport struct {
+	Node  string            `json:"node"`
+	Addr  string            `json:"address"`
+	Role  admin.MemberRole  `json:"role"`
+	State admin.MemberState `json:"state"`
+	Seen  string            `json:"seen"`
 }
 
 type verdictReport struct {
@@ -113,6 +146,10 @@ type verdictReport struct {
 	Flush      admin.Survival `json:"flush"`
 	FullMemory admin.Survival `json:"full_memory"`
 	Advice     string         `json:"advice,omitempty"`
+
+	AdviceFlags string `json:"advice_flags,omitempty"`
+	AdviceGo    string `json:"advice_go,omitempty"`
+	NoReplicas  bool   `json:"no_replicas,omitempty"`
 }
 
 type findingReport struct {
@@ -129,6 +166,9 @@ func describeReport(r *admin.Report) checkReport {
 	for i := range r.Findings {
 		f := &r.Findings[i]
 		report.Findings = append(report.Findings, findingReport{word(f.Level), f.Node, f.What, f.Seen, f.Endangers, f.Fix})
+	}
+	for _, m := range r.Members {
+		report.Members = append(report.Members, memberReport(m))
 	}
 	return report
 }

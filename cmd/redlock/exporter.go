@@ -18,7 +18,7 @@ func newExporter(after rest) *cli.Command {
 		ArgsUsage: "[PATTERN]",
 		Description: `Shows the locks of all clients, whatever library or language they use, and the state of
 the nodes: at /metrics for Prometheus, and at / for people. PATTERN limits the locks as
-in redlock list.
+in redlock list. /healthz answers for as long as the exporter runs.
 
 It changes no lock of yours. Every 15 seconds it acquires and releases a lock with a
 random name on each node, as redlock check does. It never shows a token. But it does show

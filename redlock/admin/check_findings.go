@@ -7,18 +7,22 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
 const (
-	endsExclusion    = "exclusion: two clients can hold a lock at once"
-	endsAvailable    = "availability: the node grants no locks"
-	useFailoverGuard = "use WithFailoverGuard in every client"
-	operations       = "https://github.com/redquorum/go-redlock/blob/main/docs/operations.md"
-	unsupported      = "do without it, or use a server that supports it"
-	allow            = "see " + operations + "#setting-up-nodes for the rights that this user needs"
+	endsExclusion  = "exclusion: two clients can hold a lock at once"
+	endsAvailable  = "availability: the node grants no locks"
+	manual         = "https://github.com/redquorum/go-redlock/blob/main/docs/"
+	operations     = manual + "operations.md"
+	useHashTag     = "on a Redis Cluster the guard needs a key prefix with a hash tag: see " + manual + "cluster.md for how to move to it"
+	useSentinelURL = "write one redis+sentinel:// URL with all Sentinels of the group, and with logins as in " + manual + "addresses.md#sentinels"
+	fixClock       = "run an NTP client on each server, and let it slew the clock, not step it"
+	unsupported    = "do without it, or use a server that supports it"
+	allow          = "see " + operations + "#setting-up-nodes for the rights that this user needs"
 )
 
 func (n *server) findings() (found []Finding) {
@@ -43,19 +47,21 @@ func (n *server) findings() (found []Finding) {
 		seen += fmt.Sprintf(", Redis %s, running for %v", version, uptime)
 	}
 	add(LevelOK, FindingReachable, "reach", seen, "", "")
-	if cmp.Or(n.info["redis_mode"], n.info["server_mode"]) == "sentinel" {
-		add(LevelError, FindingNoGrants, "role", "a Sentinel", endsAvailable, "list its master instead")
+	if n.isSentinel() {
+		add(LevelError, FindingNoGrants, "role", "a Sentinel", endsAvailable, useSentinelURL)
 		return found // Everything else is a consequence.
 	}
 	if n.roundTrip > n.locker.Node.Timeout/6 {
 		add(LevelWarning, FindingDegraded, "round-trip", fmt.Sprintf("%v, with a node timeout of %v", n.roundTrip, n.locker.Node.Timeout),
-			"availability: on a bad day the replies come too late", "raise WithNodeTimeout, or use nodes that are closer")
+			"availability: on a bad day the replies come too late", "raise WithNodeTimeout (--node-timeout), or use nodes that are closer")
 	}
-	if n.refusesGuard() {
+	if n.refusesGuard() && n.needsTag() {
+		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable, "change the key prefix; "+useHashTag)
+	} else if n.refusesGuard() {
 		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable,
-			"allow INFO and TIME, also in scripts, on a server that shows a replication id and is not in a Redis Cluster; or use three independent servers without WithFailoverGuard")
+			"allow INFO and TIME, also in scripts, on a server that shows a replication id; or use three independent servers without WithFailoverGuard (--failover-guard)")
 	} else if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
-		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout: connecting takes several round trips")
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout (--node-timeout): connecting takes several round trips")
 	} else if err != nil && !n.quarantined() {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixFor(err, "see "+operations+"#what-check-finds: a right, memory or replicas are missing"))
 	} else { // otherwise these may be its consequences
@@ -80,7 +86,7 @@ func (n *server) findings() (found []Finding) {
 	if off := n.clockOff; off > time.Second+n.roundTrip {
 		add(LevelWarning, FindingUnsafe, "clock", fmt.Sprintf("off by %v from most other nodes", off),
 			endsExclusion+" when the clock is set forward, because keys expire by it; also the order of fencing numbers, after a node has lost its counters",
-			"run an NTP client on the node, and let it slew the clock, not step it")
+			fixClock)
 	}
 	if n.rateOff > 0.01 {
 		add(LevelWarning, FindingUnsafe, "clock", fmt.Sprintf("its rate differs from that of this machine's clock by %.1f %% or more", 100*n.rateOff),
@@ -92,20 +98,25 @@ func (n *server) findings() (found []Finding) {
 		return found // the rest depends on it
 	}
 
+	coverReplicas := ""
+	if n.fitting == failoverGuard {
+		coverReplicas = n.useGuard("; or ")
+	}
 	switch {
 	case cmp.Or(n.info["role"], "master") != "master":
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
+	case n.guarded(): // It covers replicas, also in a cluster.
 	case n.clustered() && n.replicated():
 		add(LevelWarning, FindingUnsafe, "role", "in a Redis Cluster, with replicas",
 			endsExclusion+" after a failover, which can forget the latest locks of a shard. WithRestartGuard covers the restart of a master, not the promotion of a replica",
-			"use independent servers without replicas, or a service whose failovers lose no writes")
+			coverReplicas+"use independent servers without replicas, or a service whose failovers lose no writes")
 	case n.clustered():
 		add(LevelInfo, FindingDegraded, "role", "in a Redis Cluster, without replicas",
 			"availability: a cluster has one vote, and each lock is on one master. WithRestartGuard covers the restart of a master, not the promotion of a replica",
 			"use three independent nodes, if locks must outlast a master")
-	case n.replicated() && !n.guarded():
+	case n.replicated():
 		add(LevelWarning, FindingUnsafe, "role", "a master with replicas", endsExclusion+" if a replica that lags behind becomes the master",
-			offer(n.guardable(), useFailoverGuard+"; or ")+"remove the replicas, or make sure that nothing can promote them")
+			coverReplicas+"remove the replicas, or make sure that nothing can promote them")
 	}
 	if len(n.duplicates) > 0 {
 		kind := FindingUnsafe
@@ -122,8 +133,10 @@ func (n *server) findings() (found []Finding) {
 		add(LevelInfo, FindingDegraded, "eviction", "INFO shows no eviction policy", "nothing by itself, but Check cannot see whether locks are evicted", "make sure that eviction is off in the settings of the service")
 	}
 	if paused := (*pool.PausedError)(nil); errors.As(n.failed["scripts"], &paused) {
-		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", paused.Left),
+		left := max(paused.Left-n.sinceTried, time.Millisecond)
+		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", wholeSeconds(left)),
 			"availability: until then the node only renews and releases", "wait; a restart would start the pause again")
+		found[len(found)-1].Pause = left
 	} else if n.quarantined() {
 		level, endangers := LevelWarning, "availability: fewer other nodes may fail until then"
 		if n.outage {
@@ -137,11 +150,11 @@ func (n *server) findings() (found []Finding) {
 	}
 	if uptime < max(n.locker.Lock.TTL, time.Minute) {
 		add(LevelWarning, FindingUnsafe, "uptime", fmt.Sprintf("restarted %v ago", uptime), endsExclusion+" if the node has forgotten one",
-			offer(n.showsRestarts(), "use WithRestartGuard in every client, and ")+"restart nodes one at a time")
+			n.useGuard(", and ")+"restart nodes one at a time")
 	}
 	if seen := n.forgets(); seen != "" {
 		add(LevelWarning, FindingUnsafe, "persistence", seen, endsExclusion+" after a restart of this node",
-			offer(n.showsRestarts(), "use WithRestartGuard in every client; or ")+"CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
+			n.useGuard("; or ")+"CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
 				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data")
 	}
 	return found
@@ -153,10 +166,22 @@ func (n *server) refusesGuard() bool {
 	if n.locker.Node.FailoverGuard == 0 || err == nil || !pool.Permanent(err) {
 		return false
 	}
-	return n.failed["info"] != nil || n.info["cluster_enabled"] == "1" || refusal.Of(err) == refusal.NoGuard
+	return n.failed["info"] != nil || n.needsTag() || refusal.Of(err) == refusal.NoGuard
 }
 
 func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.refusesGuard() }
+
+// visible reports whether the server has shown its INFO.
+func (n *server) visible() bool { return n.failed["reach"] == nil && n.failed["info"] == nil }
+
+func (n *server) isSentinel() bool {
+	return cmp.Or(n.info["redis_mode"], n.info["server_mode"]) == "sentinel"
+}
+
+// mayFailOver includes a master whose replica is away: Sentinels or a cluster will promote it later.
+func (n *server) mayFailOver() bool {
+	return n.replicated() || n.clustered() || n.crew.Overseer != node.Unseen || n.info["role"] == "slave" || n.isSentinel()
+}
 
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 
@@ -169,20 +194,15 @@ func (n *server) hidesEviction() bool {
 	return n.info["maxmemory_policy"] == "" && n.info["maxmemory"] != "0"
 }
 
-// guardable reports whether the server would grant locks with the failover guard.
-func (n *server) guardable() bool { return !n.clustered() && n.failed["guardable"] == nil }
+// guardable reports whether the server would grant locks with the failover guard, given a key prefix
+// that suits it. A cluster that refuses the guard for its prefix runs no trial, so its INFO decides.
+func (n *server) guardable() bool {
+	return n.failed["guardable"] == nil || n.refusesGuard() && n.needsTag() && n.info["master_replid"] != ""
+}
 
 // showsRestarts reports whether the server would grant locks with the restart guard.
 func (n *server) showsRestarts() bool {
 	return n.info["run_id"] != "" && n.info["uptime_in_seconds"] != ""
-}
-
-// offer returns advice only if it works.
-func offer(works bool, advice string) string {
-	if works {
-		return advice
-	}
-	return ""
 }
 
 // fixFor returns the advice for a refusal whose cause is known, or else the fallback.

@@ -28,15 +28,22 @@ type server struct {
 	key    string // of a lock that belongs to this server
 	locker *node.Set
 
-	failed     map[string]error // why it does not do something, by the word of the finding
-	roundTrip  time.Duration    // the shortest
-	info       info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
-	clock      time.Duration    // the node's time when ours was 0; 0 if unknown
-	clockOff   time.Duration    // how far its clock is from those of most nodes
-	rateOff    float64          // by how much its clock's rate differs from ours, at the least
-	duplicates []string         // other addresses of this server
-	repeated   bool             // one of them comes earlier in the list
-	outage     bool             // so many nodes are in quarantine that nobody can acquire a lock
+	failed    map[string]error // why it does not do something, by the word of the finding
+	roundTrip time.Duration    // the shortest
+	info      info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
+	clock     node.Reading
+	watches   string        // the name of a Sentinel's master, if it has only one
+	triedAt   time.Duration // when it replied to the first trial, which shows a pause
+
+	// These follow from what all servers have shown.
+	crew       *crew // of its node
+	fitting    guard // the one to advise
+	sinceTried time.Duration
+	clockOff   time.Duration // how far its clock is from those of most nodes
+	rateOff    float64       // by how much its clock's rate differs from ours, at the least
+	duplicates []string      // other addresses of this server
+	repeated   bool          // one of them comes earlier in the list
+	outage     bool          // so many nodes are in quarantine that nobody can acquire a lock
 }
 
 // trial is a call, and the word under which its failure is noted.
@@ -82,6 +89,7 @@ func (a *Admin) try(ctx context.Context, servers []*server, name string) error {
 		}
 		for i, n := range servers {
 			n.failed[t.what] = cmp.Or(n.failed[t.what], results[i].Err)
+			n.triedAt = cmp.Or(n.triedAt, a.locker.Clock.Elapsed())
 		}
 	}
 	return nil
@@ -110,7 +118,7 @@ func (n *server) examine(ctx context.Context, channel string) {
 	for _, r := range replies {
 		n.roundTrip = min(n.roundTrip, r.Received-r.Sent)
 	}
-	n.clock = clockOf(replies[0])
+	n.clock = node.ReadClock(replies[0])
 	n.compareRate(ctx, replies[0])
 	text, err := redis.String(replies[1].Value, replies[1].Err)
 	n.info = info.Parse(text)
@@ -119,16 +127,23 @@ func (n *server) examine(ctx context.Context, channel string) {
 		maps.Copy(n.info, setting)
 	}
 	n.failed["info"], n.failed["channels"] = err, cmp.Or(n.failed["channels"], replies[4].Err, replies[5].Err, replies[6].Err)
+	if n.isSentinel() {
+		n.watches = n.soleMasterName(ctx)
+	}
 }
 
-// clockOf returns a node's time when ours was 0; 0 if TIME shows no time.
-func clockOf(reply pool.Reply) time.Duration {
-	const latest = 1 << 32 // a larger one would overflow a duration
-	now, err := redis.Int64s(reply.Value, reply.Err)
-	if err != nil || len(now) != 2 || now[0] <= 0 || now[0] > latest {
-		return 0
+// soleMasterName returns "" unless a Sentinel shows exactly one master.
+func (n *server) soleMasterName(ctx context.Context) string {
+	replies, err := n.pool.Ask(ctx, "SENTINEL MASTERS")
+	if err != nil {
+		return ""
 	}
-	return time.Duration(now[0])*time.Second + time.Duration(now[1])*time.Microsecond - (reply.Sent+reply.Received)/2
+	watched, _ := redis.Values(replies[0].Value, replies[0].Err)
+	if len(watched) != 1 {
+		return ""
+	}
+	fields, _ := redis.StringMap(watched[0], nil)
+	return oneLine(fields["name"])
 }
 
 // compareRate reads the node's clock once more, half a second after the first time.
@@ -139,12 +154,13 @@ func (n *server) compareRate(ctx context.Context, first pool.Reply) {
 		return
 	}
 	again, err := n.pool.Ask(ctx, "TIME")
-	if err != nil || n.clock == 0 || clockOf(again[0]) == 0 {
+	if err != nil {
 		return
 	}
-	second := again[0]
-	moved := (clockOf(second) - n.clock).Abs() - (first.Received-first.Sent+second.Received-second.Sent)/2
-	n.rateOff = float64(max(0, moved)) / float64(second.Received-first.Sent)
+	if second := node.ReadClock(again[0]); n.clock.Offset != 0 && second.Offset != 0 {
+		moved := (second.Offset - n.clock.Offset).Abs() - n.clock.Margin - second.Margin
+		n.rateOff = float64(max(0, moved)) / float64(again[0].Received-first.Sent)
+	}
 }
 
 // compare finds clocks that differ, servers with several addresses, and outages after restarts.
@@ -152,8 +168,8 @@ func compare(nodes []*server) {
 	var clocks []time.Duration
 	restarted, votes := countNodes(nodes, (*server).quarantined), len(nodes[0].locker.Nodes)
 	for i, n := range nodes {
-		if n.clock != 0 {
-			clocks = append(clocks, n.clock)
+		if n.clock.Offset != 0 {
+			clocks = append(clocks, n.clock.Offset)
 		}
 		for j, other := range nodes {
 			if id := n.info["run_id"]; n.node != other.node && strings.Trim(id, "0") != "" && id == other.info["run_id"] {
@@ -164,8 +180,8 @@ func compare(nodes []*server) {
 	}
 	slices.Sort(clocks)
 	for _, n := range nodes {
-		if n.clock != 0 { // of two clocks, either may be wrong
-			n.clockOff = max((n.clock - clocks[len(clocks)/2]).Abs(), (n.clock - clocks[(len(clocks)-1)/2]).Abs())
+		if n.clock.Offset != 0 { // of two clocks, either may be wrong
+			n.clockOff = max((n.clock.Offset - clocks[len(clocks)/2]).Abs(), (n.clock.Offset - clocks[(len(clocks)-1)/2]).Abs())
 		}
 		n.outage = restarted > votes-lease.Quorum(votes)
 	}

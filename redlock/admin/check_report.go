@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"time"
 )
 
 // Level says how important a finding is.
@@ -33,7 +34,7 @@ const (
 	FindingPaused      FindingKind = "paused"      // the failover guard pauses new locks, which ends by itself
 	FindingNoVote      FindingKind = "no-vote"     // an earlier address leads to the same server, which has one vote
 	FindingUnsafe      FindingKind = "unsafe"      // exclusion is in danger
-	FindingDegraded    FindingKind = "degraded"    // the node is slow, or a feature is unavailable
+	FindingDegraded    FindingKind = "degraded"    // the node is slow, or a feature or a spare server is unavailable
 )
 
 // Finding is what Check found out about a node.
@@ -47,6 +48,8 @@ type Finding struct {
 	Endangers, Fix string
 	// Kind tells programs what Endangers tells people. It is not part of the JSON encoding.
 	Kind FindingKind `json:"-"`
+	// Pause is how much of the pause was left when Check returned, if Kind is FindingPaused.
+	Pause time.Duration `json:"-"`
 }
 
 // String returns one line.
@@ -58,10 +61,48 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s; endangers %s; to fix it, %s", text, f.Endangers, f.Fix)
 }
 
+// MemberRole is the job of a [Member].
+type MemberRole string
+
+// The roles.
+const (
+	RoleSentinel MemberRole = "sentinel"
+	RoleMaster   MemberRole = "master"
+	RoleReplica  MemberRole = "replica"
+)
+
+// MemberState says whether a [Member] does its job.
+type MemberState string
+
+// The states.
+const (
+	MemberUp          MemberState = "up"
+	MemberDown        MemberState = "down"        // it does not reply, and a witness takes it for down
+	MemberUnreachable MemberState = "unreachable" // it does not reply here, but no witness takes it for down
+	MemberDisagrees   MemberState = "disagrees"   // it names another master than most witnesses do
+	MemberDetached    MemberState = "detached"    // it is a replica that does not replicate its master
+	MemberUnknown     MemberState = "unknown"     // Check cannot or may not ask it
+)
+
+// Member is a Sentinel, master or replica behind a node.
+type Member struct {
+	Node  string // as in a [Finding]
+	Addr  string // where Check has asked it
+	Role  MemberRole
+	State MemberState
+	Seen  string // what it said, or why it did not, in one line
+}
+
+// String returns one line.
+func (m Member) String() string {
+	return fmt.Sprintf("%s %s: %s (%s)", m.Role, m.Addr, m.State, m.Seen)
+}
+
 // Report is everything that [Admin.Check] found.
 type Report struct {
 	Findings []Finding // node by node, in the order of the addresses
 	Verdict  Verdict   // what the findings add up to
+	Members  []Member  // node by node; a server without replicas, Sentinels or a cluster has none
 }
 
 // Worst returns the highest level among the findings.

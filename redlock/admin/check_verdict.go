@@ -24,6 +24,11 @@ type Verdict struct {
 	Flush      Survival // likewise after FLUSHALL
 	FullMemory Survival // likewise if a server reaches its memory limit
 	Advice     string   // the one change that would help most, for people; empty if there is none
+
+	// If the advice is a change of configuration, these spell it out for the command and for Go.
+	AdviceFlags, AdviceGo string
+	// NoReplicas says that Failover is SurvivalYes because no node shows a replica, Sentinels or a cluster.
+	NoReplicas bool
 }
 
 func judge(nodes []*server, findings []Finding) Verdict {
@@ -33,17 +38,25 @@ func judge(nodes []*server, findings []Finding) Verdict {
 		Restart: onEvery(nodes, func(n *server) bool {
 			return n.guarded() || guards.RestartGuard > 0 || n.forgets() == ""
 		}),
-		Failover:   SurvivalNo,
+		Failover:   onEvery(nodes, func(n *server) bool { return n.guarded() || !n.mayFailOver() }),
+		Flush:      SurvivalNo,
 		FullMemory: onEvery(nodes, func(n *server) bool { return !n.evicts() }),
 	}
-	if guards.FailoverGuard > 0 {
-		v.Failover = onEvery(nodes, (*server).guarded)
+	switch {
+	case guards.FailoverGuard > 0:
+		v.Flush = onEvery(nodes, (*server).guarded)
+	case slices.ContainsFunc(nodes, (*server).mayFailOver):
+		v.Failover = SurvivalNo
+	case slices.ContainsFunc(nodes, func(n *server) bool { return n.info["connected_slaves"] != "0" }):
+		v.Failover = SurvivalUnknown // A service may hide its replicas.
+	default:
+		v.NoReplicas = true
 	}
 	if v.FullMemory == SurvivalYes && slices.ContainsFunc(nodes, (*server).hidesEviction) {
 		v.FullMemory = SurvivalUnknown
 	}
-	v.Flush = v.Failover
-	v.Advice = advise(&v, nodes, findings)
+	a := advise(&v, nodes, findings)
+	v.Advice, v.AdviceFlags, v.AdviceGo = a.text, a.flags, a.code
 	return v
 }
 
@@ -51,7 +64,7 @@ func judge(nodes []*server, findings []Finding) Verdict {
 func onEvery(nodes []*server, safe func(*server) bool) Survival {
 	survival := SurvivalYes
 	for _, n := range nodes {
-		if n.failed["reach"] != nil || n.failed["info"] != nil {
+		if !n.visible() {
 			survival = SurvivalUnknown
 		} else if !safe(n) {
 			return SurvivalNo
@@ -67,7 +80,9 @@ func survivesNodeLoss(nodes []*server) Survival {
 	}
 	votes := len(nodes[0].locker.Nodes)
 	voters := votes - countNodes(nodes, fails)
-	replaceable := !slices.ContainsFunc(nodes, func(n *server) bool { return !fails(n) && !n.replicated() && n.failed["info"] == nil })
+	replaceable := !slices.ContainsFunc(nodes, func(n *server) bool {
+		return !fails(n) && (n.crew.fragile() || !n.replicated() && n.failed["info"] == nil)
+	})
 	switch quorum := lease.Quorum(votes); {
 	case voters > quorum:
 		return SurvivalYes
@@ -75,28 +90,4 @@ func survivesNodeLoss(nodes []*server) Survival {
 		return SurvivalUnknown // A master does not show whether anything would promote its replica.
 	}
 	return SurvivalNo
-}
-
-// advise puts what is broken now before what an accident would break, and exclusion before availability.
-func advise(v *Verdict, nodes []*server, findings []Finding) string {
-	broken := slices.IndexFunc(findings, func(f Finding) bool { return f.Level == LevelError })
-	unsafe := slices.IndexFunc(findings, func(f Finding) bool { return f.Kind == FindingUnsafe })
-	guardable := !slices.ContainsFunc(nodes, func(n *server) bool { return !n.guardable() })
-	switch {
-	case broken >= 0:
-		return findings[broken].Node + ": " + findings[broken].Fix
-	case slices.ContainsFunc(nodes, func(n *server) bool { return n.failed["info"] != nil }):
-		return "allow INFO, which Check and the guards need"
-	case guardable && v.Restart == SurvivalNo, guardable && v.Failover == SurvivalNo && slices.ContainsFunc(nodes, (*server).replicated):
-		return useFailoverGuard
-	case unsafe >= 0:
-		return findings[unsafe].Node + ": " + findings[unsafe].Fix
-	case v.NodeLoss == SurvivalNo && !guardable:
-		return "use three independent servers"
-	case v.NodeLoss == SurvivalNo:
-		return "use three independent servers, or a replica with automatic failover and WithFailoverGuard"
-	case guardable && v.Flush == SurvivalNo:
-		return useFailoverGuard
-	}
-	return ""
 }

@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,9 +24,11 @@ func TestTheVerdictSaysWhichAccidentsASetupSurvives(t *testing.T) {
 		want          survivals
 		advice        string
 	}{
-		"no guard":           {3, redlock.WithRestartGuard(0), "", "", survivals{yes, no, no, no, yes}, "^use WithFailoverGuard"},
+		"no guard":           {3, redlock.WithRestartGuard(0), "", "", survivals{yes, no, yes, no, yes}, "^use WithRestartGuard.* --restart-guard 30s$"},
+		"no replicas":        {3, restart, "", "", survivals{yes, yes, yes, no, yes}, "^$"},
+		"hidden replicas":    {3, restart, "connected_slaves", "x", survivals{yes, yes, unknown, no, yes}, "^$"},
 		"one server":         {1, failover, "", "", survivals{no, yes, yes, yes, yes}, "^use three"},
-		"a replica":          {1, restart, "slaves:0", "slaves:1", survivals{unknown, yes, no, no, yes}, "^use WithFailoverGuard"},
+		"a replica":          {1, restart, "slaves:0", "slaves:1", survivals{unknown, yes, no, no, yes}, "^use WithFailoverGuard.* --failover-guard 60s$"},
 		"a guarded replica":  {1, failover, "slaves:0", "slaves:1", survivals{unknown, yes, yes, yes, yes}, "^$"},
 		"one cache of three": {3, failover, "0\r\nmaxmemory_policy:noeviction", "9\r\nmaxmemory_policy:allkeys-lru", survivals{yes, yes, yes, yes, no}, "noeviction"},
 	} {
@@ -40,7 +43,8 @@ func TestTheVerdictSaysWhichAccidentsASetupSurvives(t *testing.T) {
 				require.NoError(t, err)
 				v := report.Verdict
 				assert.Equal(t, test.want, survivals{v.NodeLoss, v.Restart, v.Failover, v.Flush, v.FullMemory})
-				assert.Regexp(t, test.advice, v.Advice)
+				assert.Regexp(t, test.advice, strings.TrimSpace(v.Advice+" "+v.AdviceFlags))
+				assert.Equal(t, v.Failover == yes && v.Flush == no, v.NoReplicas)
 			})
 		})
 	}
@@ -52,7 +56,8 @@ func TestCheckShowsThePauseUntilItEnds(t *testing.T) {
 		l := coldLocker(t, c, redlock.WithFailoverGuard(time.Minute))
 		found := checked(t, l, c.Addrs()[0])
 		assert.Equal(t, map[string]string{"pause": "warning"}, levels(found))
-		assert.Contains(t, found["pause"].Seen, "1m18.75s")
+		assert.Contains(t, found["pause"].Seen, "1m19s")
+		assert.Equal(t, 78250*time.Millisecond, found["pause"].Pause, "Check itself takes half a second")
 		time.Sleep(79 * time.Second)
 		assert.Empty(t, checked(t, l, c.Addrs()[0]))
 	})

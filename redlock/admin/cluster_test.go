@@ -55,10 +55,10 @@ func TestAdminSeesAllMastersOfARedisCluster(t *testing.T) {
 	kinds, seen := make(map[admin.FindingKind]int), make(map[string]string)
 	for _, f := range report.Findings {
 		kinds[f.Kind]++
-		assert.NotContains(t, f.Fix, "WithFailoverGuard")
 		seen[f.What] = f.Seen
 	}
 	assert.Equal(t, "every master: in a Redis Cluster, without replicas", seen["role"])
+	assert.Contains(t, seen["replica"], second.Addr())
 	assert.Contains(t, seen["eviction"], "master "+second.Addr())
 	assert.Equal(t, 1, kinds[admin.FindingReachable], "a cluster is one node")
 	assert.Zero(t, kinds[admin.FindingNoGrants])
@@ -70,7 +70,7 @@ func TestAdminSeesAllMastersOfARedisCluster(t *testing.T) {
 	defer guarded.Close()
 	report, err = admin.Of(guarded).Check(ctx)
 	require.NoError(t, err)
-	assert.Contains(t, report.Verdict.Advice, "without WithFailoverGuard")
+	assert.Equal(t, "--failover-guard 60s --key-prefix '{locks}:'", report.Verdict.AdviceFlags)
 	for _, f := range report.Findings {
 		assert.NotEqual(t, "slots", f.What, "the user lacks no right")
 	}

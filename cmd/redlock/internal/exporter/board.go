@@ -18,6 +18,8 @@ type Board struct {
 	outage   error                               // why the locks are not known
 	nodes    []nodeRow                           // in the order of the addresses
 	findings []admin.Finding                     // those that are not in order, the worst first
+	members  []admin.Member
+	survives admin.Verdict
 }
 
 // lock is the latest notice of a lock.
@@ -86,7 +88,7 @@ func (b *Board) label(name string) string {
 func (b *Board) Examine(report *admin.Report) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.nodes, b.findings = nil, nil
+	b.nodes, b.findings, b.members, b.survives = nil, nil, report.Members, report.Verdict
 	for _, f := range report.Findings {
 		switch f.Kind {
 		case admin.FindingReachable:
@@ -97,7 +99,7 @@ func (b *Board) Examine(report *admin.Report) {
 			b.nodes[len(b.nodes)-1].state = stateNoGrants
 		case admin.FindingPaused:
 			if n := &b.nodes[len(b.nodes)-1]; n.state == stateUp {
-				n.state = statePaused
+				n.state, n.pauseEnd = statePaused, time.Now().Add(f.Pause)
 			}
 		case admin.FindingUnsafe, admin.FindingDegraded: // The node still votes.
 		}
@@ -113,6 +115,25 @@ func (b *Board) Examine(report *admin.Report) {
 func (b *Board) able() (able, margin int) {
 	able = b.count(stateUp)
 	return able, able - (len(b.nodes)/2 + 1)
+}
+
+// pauses returns what is left of the pause of each paused node, the shortest first.
+func (b *Board) pauses() (left []time.Duration) {
+	for _, n := range b.nodes {
+		if n.state == statePaused {
+			left = append(left, n.pauseLeft())
+		}
+	}
+	slices.Sort(left)
+	return left
+}
+
+// nextCheck returns when to check again. The end of a pause is confirmed at once, because only the
+// server knows whether the pause has begun again.
+func (b *Board) nextCheck() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(slices.Min(append(b.pauses(), checkEvery)), time.Second)
 }
 
 func (b *Board) count(state nodeState) (nodes int) {

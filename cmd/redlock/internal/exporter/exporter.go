@@ -48,7 +48,7 @@ func Serve(ctx context.Context, l net.Listener, cluster *admin.Admin, pattern st
 		for report, err := cluster.Check(ctx); err == nil; report, err = cluster.Check(ctx) {
 			board.Examine(report)
 			select {
-			case <-time.After(checkEvery):
+			case <-time.After(board.nextCheck()):
 			case <-ctx.Done():
 			}
 		}
@@ -78,8 +78,10 @@ func (b *Board) Handler(local bool) http.Handler {
 	mux.HandleFunc("GET /events", b.serveEvents)
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_, _ = io.WriteString(w, b.Metrics()) // who asked is gone
+		_, _ = io.WriteString(w, b.Metrics()) // A write fails only if the client has disconnected.
 	})
+	// The nodes do not count: restarting the exporter in an outage would only hide the outage.
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit(w)
 		// Any website can make its own name lead to 127.0.0.1, and have its visitor's browser read what is there.

@@ -59,6 +59,15 @@ var (
 	down    = admin.Finding{What: "reach", Kind: admin.FindingUnreachable, Level: admin.LevelError, Seen: "connection refused", Endangers: "availability", Fix: "start it"}
 )
 
+var (
+	members = []admin.Member{
+		{Node: "redis3:6379", Addr: "a:6379", Role: admin.RoleMaster, State: admin.MemberUp, Seen: "gets locks"},
+		{Node: "redis3:6379", Addr: "b:6379", Role: admin.RoleReplica, State: admin.MemberDown, Seen: "refused"},
+		{Node: "redis3:6379", Addr: "b:6379", Role: admin.RoleReplica, State: admin.MemberDown, Seen: "reset"},
+	}
+	verdict = admin.Verdict{NodeLoss: "yes", Restart: "no", Failover: "no", Flush: "no", FullMemory: "unknown", Advice: "guard it", AdviceFlags: "--flag", AdviceGo: "Option()"}
+)
+
 // Names are bytes that anybody may choose.
 var hostile = []string{`<img src=x onerror=alert(1)>`, "quote\" back\\slash\nnewline", "\xff\xfe", "a\xffb", "{}", "other"}
 
@@ -86,7 +95,9 @@ func TestReadersAreCountedShownAndFound(t *testing.T) {
 func TestTheMetricsAreThoseThatTheDashboardAndTheAlertsUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := exporter.NewBoard()
-		b.Examine(report(reached, evicts))
+		found := report(reached, evicts)
+		found.Members, found.Verdict = members, verdict
+		b.Examine(found)
 		for i, name := range append([]string{"invoices:1", "invoices:2", "nightly"}, hostile...) {
 			n := held(admin.NoticeAcquired, name, "db1", 5)
 			n.Status.Waiters = i + 1
@@ -298,7 +309,7 @@ func TestAViewerThatDoesNotReadHoldsUpNobodyAndIsCutOff(t *testing.T) {
 
 func TestOnlyReadingIsPossibleAndNothingForeignIsLoaded(t *testing.T) {
 	b := exporter.NewBoard()
-	for _, path := range []string{"/", "/page.js", "/page.css", "/metrics"} {
+	for _, path := range []string{"/", "/page.js", "/page.css", "/metrics", "/healthz"} {
 		for method, want := range map[string]int{"GET": 200, "POST": 405, "DELETE": 405} {
 			w := httptest.NewRecorder()
 			b.Handler(false).ServeHTTP(w, httptest.NewRequest(method, path, nil))
@@ -425,4 +436,36 @@ func TestAPauseIsNotShownAsAnOutage(t *testing.T) {
 	assert.Equal(t, [][]string{{"warning", addrs[0], "paused"}}, page["nodes"])
 	assert.Contains(t, b.Metrics(), `redlock_node_quarantined{node="`+addrs[0]+`"} 1`)
 	assert.Contains(t, b.Metrics(), `redlock_node_up{node="`+addrs[0]+`"} 1`)
+}
+
+func TestAPauseCountsDownAndAppearsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, found := exporter.NewBoard(), &admin.Report{}
+		for i, left := range []time.Duration{time.Hour, 78735 * time.Millisecond, 10 * time.Second} {
+			addr := fmt.Sprint("redis", i)
+			found.Findings = append(found.Findings, admin.Finding{Node: addr, Kind: admin.FindingReachable},
+				admin.Finding{Node: addr, Kind: admin.FindingPaused, Level: admin.LevelWarning, What: "pause", Pause: left})
+		}
+		b.Examine(found)
+		time.Sleep(2 * time.Second)
+		page := tables(t, b.View("", ""))
+		require.Len(t, page["verdict"], 1)
+		assert.Contains(t, page["verdict"][0][1], "another 1m17s,", "then two of three nodes grant locks")
+		assert.Empty(t, page["findings"])
+		assert.Contains(t, b.Metrics(), `redlock_node_pause_seconds{node="redis2"} 8`+"\n")
+
+		b.Examine(report(reached, found.Findings[5]))
+		assert.Contains(t, tables(t, b.View("", ""))["verdict"][1][1], "pauses 1 of 3 nodes for another 10s.")
+	})
+}
+
+func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
+	b, found := exporter.NewBoard(), report(reached)
+	found.Members, found.Verdict = members, verdict
+	b.Examine(found)
+	page := tables(t, b.View("", ""))
+	assert.Contains(t, page["verdict"][1][1], "not in order")
+	assert.Equal(t, []string{"warning", "b:6379", "replica", "down", "refused"}, page["members"][1])
+	assert.Equal(t, []string{"yes", "no", "no", "no", "unknown"}, column(page["survives"], 2))
+	assert.Equal(t, []string{"guard it", "--flag", "Option()"}, column(page["advice"], 2))
 }

@@ -16,6 +16,9 @@ var families = []struct{ name, help, kind string }{
 	{"redlock_quorum_margin", "How many more nodes can fail before no lock can be acquired.", "gauge"},
 	{"redlock_node_up", "0 if the node cannot be reached.", "gauge"},
 	{"redlock_node_quarantined", "1 if the failover guard pauses new locks on the node.", "gauge"},
+	{"redlock_node_pause_seconds", "For how long the failover guard still pauses new locks on the node.", "gauge"},
+	{"redlock_member_state", "1 for the state of each Sentinel, master and replica behind the node.", "gauge"},
+	{"redlock_verdict", "1 for the answer of redlock check to whether the setup survives the accident.", "gauge"},
 	{"redlock_findings", "What redlock check finds that is not in order.", "gauge"},
 	{"redlock_locks_held", "Locks that are held by any client.", "gauge"},
 	{"redlock_readers", "Readers that share these locks.", "gauge"},
@@ -40,6 +43,18 @@ func (b *Board) Metrics() string {
 	for _, n := range b.nodes {
 		add("redlock_node_up", oneIf(n.state != stateDown), "{node=%q}", n.addr)
 		add("redlock_node_quarantined", oneIf(n.state == statePaused), "{node=%q}", n.addr)
+		add("redlock_node_pause_seconds", int64(n.pauseLeft()/time.Second), "{node=%q}", n.addr)
+	}
+	counted := make(map[admin.Member]bool)
+	for _, m := range b.members {
+		// A cluster can remember several dead members at one address.
+		if m.Seen = ""; !counted[m] {
+			counted[m] = true
+			add("redlock_member_state", 1, "{node=%q,member=%q,role=%q,state=%q}", m.Node, shown(m.Addr), m.Role, m.State)
+		}
+	}
+	for _, r := range b.survivalRows() {
+		add("redlock_verdict", 1, "{accident=%q,survives=%q}", r.accident, r.answer)
 	}
 	for i, f := range b.findings {
 		// There can be several findings about one clock, or about the masters of one cluster.

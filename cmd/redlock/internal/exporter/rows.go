@@ -26,6 +26,9 @@ func (v View) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string][][]string{
 		"verdict":  table(v.verdict),
 		"nodes":    table(v.nodes),
+		"members":  table(v.members),
+		"survives": table(v.survives),
+		"advice":   table(v.advice),
 		"findings": table(v.findings),
 		"events":   table(v.events),
 		"locks":    locks,
@@ -56,8 +59,14 @@ const (
 )
 
 type nodeRow struct {
-	addr  string
-	state nodeState
+	addr     string
+	state    nodeState
+	pauseEnd time.Time // zero unless it is paused
+}
+
+// pauseLeft rounds up to whole seconds.
+func (r nodeRow) pauseLeft() time.Duration {
+	return (max(time.Until(r.pauseEnd), 0) + time.Second - 1).Truncate(time.Second)
 }
 
 func (r nodeRow) cells() []string {
@@ -71,6 +80,33 @@ func (r nodeRow) cells() []string {
 	}
 	return []string{level.String(), r.addr, string(r.state)}
 }
+
+type memberRow admin.Member
+
+func (r memberRow) cells() []string {
+	level := admin.LevelWarning
+	switch r.State {
+	case admin.MemberUp:
+		level = admin.LevelOK
+	case admin.MemberUnknown:
+		level = admin.LevelInfo
+	default:
+	}
+	return []string{level.String(), shown(r.Addr), string(r.Role), string(r.State), shown(r.Seen)}
+}
+
+// survivalRow is one line of the verdict of a check.
+type survivalRow struct {
+	accident string // in the metrics, as in the JSON of redlock check
+	text     string
+	answer   admin.Survival
+}
+
+func (r survivalRow) cells() []string { return []string{string(r.answer), r.text, string(r.answer)} }
+
+type adviceRow struct{ label, text string }
+
+func (r adviceRow) cells() []string { return []string{admin.LevelInfo.String(), r.label, r.text} }
 
 type findingRow struct {
 	level      admin.Level

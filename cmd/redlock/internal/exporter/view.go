@@ -21,6 +21,9 @@ const (
 type View struct {
 	verdict   []verdictRow
 	nodes     []nodeRow
+	members   []memberRow
+	survives  []survivalRow
+	advice    []adviceRow
 	findings  []findingRow
 	events    []eventRow
 	locks     []lockRow
@@ -40,7 +43,10 @@ var orders = map[string]func(x, y *lock) int{
 func (b *Board) View(search, order string) View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v := View{verdict: b.verdict(), nodes: b.nodes, findings: b.findingRows()}
+	v := View{verdict: b.verdict(), nodes: b.nodes, findings: b.findingRows(), survives: b.survivalRows(), advice: b.adviceRows()}
+	for _, m := range b.members {
+		v.members = append(v.members, memberRow(m))
+	}
 	search = strings.ToLower(search)
 	matches := func(name, owner string) bool {
 		return strings.Contains(strings.ToLower(name), search) || strings.Contains(strings.ToLower(owner), search)
@@ -117,9 +123,12 @@ func shown(text string) string {
 	return text
 }
 
-// findingRows returns one row for all nodes with the same finding.
+// findingRows returns one row for all nodes with the same finding. A pause is in the verdict instead.
 func (b *Board) findingRows() (rows []findingRow) {
 	for _, f := range b.findings {
+		if f.Kind == admin.FindingPaused {
+			continue
+		}
 		text := fmt.Sprintf("%s. This endangers %s. To fix it, %s.", f.Seen, f.Endangers, f.Fix)
 		if i := slices.IndexFunc(rows, func(r findingRow) bool { return r.text == text }); i >= 0 {
 			rows[i].nodes = append(rows[i].nodes, f.Node)
@@ -130,28 +139,62 @@ func (b *Board) findingRows() (rows []findingRow) {
 	return rows
 }
 
+func (b *Board) survivalRows() []survivalRow {
+	v := &b.survives
+	if v.NodeLoss == "" {
+		return nil // The first check has not ended.
+	}
+	failover := "One holder after a failover"
+	if v.NoReplicas {
+		failover += " (no node has a replica)"
+	}
+	return []survivalRow{
+		{"node_loss", "Locks are available after the loss of a server", v.NodeLoss},
+		{"restart", "One holder after a crash and restart", v.Restart},
+		{"failover", failover, v.Failover},
+		{"flush", "One holder after FLUSHALL", v.Flush},
+		{"full_memory", "One holder when memory is full", v.FullMemory},
+	}
+}
+
+func (b *Board) adviceRows() []adviceRow {
+	rows := []adviceRow{{"Advice", b.survives.Advice}, {"Command", b.survives.AdviceFlags}, {"Go", b.survives.AdviceGo}}
+	return slices.DeleteFunc(rows, func(r adviceRow) bool { return r.text == "" })
+}
+
 // unsafeNow reports whether a finding endangers exclusion without any further failure. An address
 // without a vote does, because other libraries count its server twice.
 func unsafeNow(f admin.Finding) bool {
 	return f.Level == admin.LevelError && (f.Kind == admin.FindingUnsafe || f.Kind == admin.FindingNoVote)
 }
 
+func failing(m admin.Member) bool { return m.State != admin.MemberUp && m.State != admin.MemberUnknown }
+
 // verdict says whether locks can be acquired, and what is wrong.
 func (b *Board) verdict() (rows []verdictRow) {
 	say := func(level admin.Level, format string, args ...any) {
 		rows = append(rows, verdictRow{level: level, text: fmt.Sprintf(format, args...)})
 	}
-	switch able, margin := b.able(); {
+	able, margin := b.able()
+	pauses := b.pauses()
+	pausesAll := margin < 0 && margin+len(pauses) >= 0
+	switch {
 	case len(b.nodes) == 0:
 		say(admin.LevelWarning, "Looking at the nodes …")
-	case margin < 0 && margin+b.count(statePaused) >= 0:
-		say(admin.LevelWarning, "The failover guard pauses new locks. The findings say for how long.")
+	case pausesAll: // Locks work again as soon as a quorum of nodes grants them.
+		say(admin.LevelWarning, "The failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use.", pauses[-margin-1])
 	case margin < 0:
 		say(admin.LevelError, "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
 	case able < len(b.nodes):
 		say(admin.LevelWarning, "Locks work, but only %d of %d nodes grant them. %d more may fail.", able, len(b.nodes), margin)
 	default:
 		say(admin.LevelOK, "Locks work. %d of %d nodes may fail.", margin, len(b.nodes))
+	}
+	if len(pauses) > 0 && !pausesAll {
+		say(admin.LevelWarning, "The failover guard pauses %d of %d nodes for another %v.", len(pauses), len(b.nodes), slices.Max(pauses))
+	}
+	if slices.ContainsFunc(b.members, failing) {
+		say(admin.LevelWarning, "Some Sentinels, masters or replicas are not in order: see the findings.")
 	}
 	if slices.ContainsFunc(b.findings, unsafeNow) {
 		say(admin.LevelError, "Locks may not be safe: see the findings.")

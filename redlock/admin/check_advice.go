@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// commandTTL is the default TTL of redlock run, which refuses a shorter guard.
+const commandTTL = 30 * time.Second
+
+// advice is a change for people to make. If it is one of configuration, flags and code spell it out.
+type advice struct{ text, flags, code string }
+
+// guard names one of the two guards. The zero value means that neither would work.
+type guard struct{ option, flag string }
+
+var (
+	restartGuard  = guard{"WithRestartGuard", "--restart-guard"}
+	failoverGuard = guard{"WithFailoverGuard", "--failover-guard"}
+)
+
+// fittingGuard returns the guard that all advice names. Where nothing can fail over, the restart
+// guard is enough, and does not pause at first use.
+func fittingGuard(servers []*server) guard {
+	all := func(works func(*server) bool) bool {
+		return !slices.ContainsFunc(servers, func(n *server) bool { return n.visible() && !works(n) })
+	}
+	switch {
+	case slices.ContainsFunc(servers, (*server).mayFailOver) && all((*server).guardable):
+		return failoverGuard
+	case all((*server).showsRestarts):
+		return restartGuard
+	}
+	return guard{}
+}
+
+// useGuard returns the words for a finding's fix, followed by a conjunction. It returns nothing if
+// no guard would work.
+func (n *server) useGuard(conjunction string) string {
+	if n.fitting == (guard{}) {
+		return ""
+	}
+	if n.fitting == failoverGuard && n.needsTag() {
+		conjunction = ", with a hash tag in the key prefix" + conjunction
+	}
+	return fmt.Sprintf("use %s (%s) in every client%s", n.fitting.option, n.fitting.flag, conjunction)
+}
+
+func (g guard) advice(c *config.Locker) advice {
+	longest := max(c.Lock.TTL, c.Lock.MinHold, c.Node.RestartGuard, c.Node.FailoverGuard, commandTTL)
+	seconds := int64(wholeSeconds(longest) / time.Second)
+	return advice{
+		text:  fmt.Sprintf("use %s in every client, and raise the value if a TTL or minimum hold is longer", g.option),
+		flags: fmt.Sprintf("%s %ds", g.flag, seconds),
+		code:  fmt.Sprintf("redlock.%s(%d*time.Second)", g.option, seconds),
+	}
+}
+
+// advise puts what is broken now before what an accident would break, and exclusion before availability.
+func advise(v *Verdict, servers []*server, findings []Finding) advice {
+	first := func(matches func(Finding) bool) advice {
+		if i := slices.IndexFunc(findings, matches); i >= 0 {
+			return advice{text: findings[i].Node + ": " + findings[i].Fix}
+		}
+		return advice{}
+	}
+	broken := first(func(f Finding) bool { return f.Level == LevelError })
+	fitting := servers[0].fitting
+	switch {
+	case slices.ContainsFunc(servers, (*server).isSentinel):
+		return adviseSentinelURL(servers)
+	case fitting == failoverGuard && slices.ContainsFunc(servers, func(n *server) bool { return n.refusesGuard() && n.needsTag() }):
+		return adviseGuard(servers)
+	case broken.text != "":
+		return broken
+	case slices.ContainsFunc(servers, func(n *server) bool { return n.failed["info"] != nil }):
+		return advice{text: "allow INFO, which Check and the guards need"}
+	case fitting == failoverGuard && v.Failover == SurvivalNo, fitting != guard{} && v.Restart == SurvivalNo:
+		return adviseGuard(servers)
+	}
+	var spare advice
+	if v.NodeLoss == SurvivalNo {
+		spare.text = "use three independent servers"
+		if !slices.ContainsFunc(servers, func(n *server) bool { return !n.guardable() || n.mayFailOver() }) {
+			spare.text += ", or a replica with automatic failover and WithFailoverGuard (--failover-guard)"
+		}
+	}
+	return cmp.Or(
+		first(func(f Finding) bool { return f.Kind == FindingUnsafe }),
+		first(func(f Finding) bool { return f.What == "replica" }),
+		first(func(f Finding) bool { return f.What == "witness" }),
+		spare,
+	)
+}
+
+func adviseGuard(servers []*server) advice {
+	n := servers[0]
+	a := n.fitting.advice(n.locker.Locker)
+	if n.fitting == failoverGuard && slices.ContainsFunc(servers, (*server).needsTag) {
+		prefix := "{locks}:" + n.locker.KeyPrefix // The old prefix keeps programs apart, as before.
+		a.text += "; " + useHashTag
+		a.flags += " --key-prefix " + shellQuoted(prefix)
+		a.code += fmt.Sprintf(", redlock.WithKeyPrefix(%q)", prefix)
+	}
+	return a
+}
+
+// adviseSentinelURL joins the Sentinels that were given as nodes into the URL of their group.
+func adviseSentinelURL(servers []*server) advice {
+	first := servers[slices.IndexFunc(servers, (*server).isSentinel)]
+	var hosts []string
+	for _, n := range servers {
+		if n.isSentinel() && n.watches == first.watches {
+			hosts = append(hosts, n.pool.Host())
+		}
+	}
+	given, _ := pool.ParseAddress(first.node.Name())
+	url := pool.Address{Endpoint: strings.Join(hosts, ","), MasterName: cmp.Or(first.watches, "MASTERNAME"), TLS: given.TLS}.String()
+	if _, err := pool.ParseAddress(url); err != nil { // A socket or a redigo pool has no host.
+		url = "redis+sentinel://HOST:26379/MASTERNAME"
+	}
+	a := failoverGuard.advice(first.locker.Locker)
+	return advice{
+		text:  useSentinelURL + "; " + a.text,
+		flags: "--nodes " + shellQuoted(url) + " " + a.flags,
+		code:  fmt.Sprintf("redlock.New([]string{%q}, %s)", url, a.code),
+	}
+}
+
+// needsTag reports whether the failover guard would need another key prefix on this server.
+func (n *server) needsTag() bool { return n.clustered() && !node.HasHashTag(n.locker.KeyPrefix) }
+
+func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// wholeSeconds rounds up, so that neither a guard nor a pause appears shorter than it is.
+func wholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }

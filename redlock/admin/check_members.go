@@ -1,0 +1,162 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/refusal"
+)
+
+// crew is a node's roster, with the state of each entry. Its methods do no I/O.
+type crew struct {
+	node.Roster
+	node    string
+	guarded bool
+	members []Member // one for each entry
+}
+
+func newCrew(name string, r node.Roster, guarded bool) *crew {
+	c := &crew{Roster: r, node: name, guarded: guarded}
+	roles := map[node.Role]MemberRole{node.AsMaster: RoleMaster, node.AsReplica: RoleReplica, node.AsSentinel: RoleSentinel}
+	for i := range r.Entries {
+		e := &r.Entries[i]
+		state, seen := c.stateOf(e)
+		c.members = append(c.members, Member{Node: name, Addr: oneLine(e.Endpoint), Role: roles[e.Role], State: state, Seen: oneLine(seen)})
+	}
+	return c
+}
+
+func (c *crew) stateOf(e *node.Entry) (state MemberState, seen string) {
+	leading, _ := c.Leading()
+	switch {
+	case e.Err != nil:
+		return c.stateOfSilent(e), strings.TrimPrefix(e.Err.Error(), "at "+e.Endpoint+": ")
+	case e.Vote != "" && e.Vote != leading.Vote:
+		return MemberDisagrees, fmt.Sprintf("names %s, but %s names %s", masters(e.Names), leading.Endpoint, masters(leading.Names))
+	case e.Role == node.AsSentinel:
+		return MemberUp, "names " + masters(e.Names)
+	case e.Info["role"] == "":
+		return MemberUnknown, "does not show its role in INFO"
+	case e.Role == node.AsReplica && !c.replicates(e):
+		return MemberDetached, "does not replicate its master"
+	case e.Role == node.AsMaster && e.Info["role"] != "master":
+		return MemberDisagrees, "says that it is a replica"
+	case c.isWitness(e) && e.Vote == "":
+		return MemberUnknown, "does not show its slot map"
+	case e.Role == node.AsReplica && c.masterOf(e) != nil:
+		return MemberUp, "replicates " + c.masterOf(e).Endpoint
+	case e.Carries:
+		return MemberUp, "gets locks"
+	}
+	return MemberUp, "gets no locks"
+}
+
+func (c *crew) stateOfSilent(e *node.Entry) MemberState {
+	switch {
+	case e.Flagged:
+		return MemberDown
+	// Services keep their replicas on private networks, and clients never need those addresses.
+	case c.Overseer == node.Unseen, errors.Is(e.Err, node.ErrNotAsked), refusal.Of(e.Err) != refusal.None:
+		return MemberUnknown
+	}
+	return MemberUnreachable
+}
+
+func (c *crew) isWitness(e *node.Entry) bool {
+	return e.Role == node.AsSentinel || c.Overseer == node.ByCluster
+}
+
+// masterOf returns nil if the roster lacks the master of a replica.
+func (c *crew) masterOf(replica *node.Entry) *node.Entry {
+	if i := slices.IndexFunc(c.Entries, func(e node.Entry) bool { return e.Role == node.AsMaster && e.Shard == replica.Shard }); i >= 0 {
+		return &c.Entries[i]
+	}
+	return nil
+}
+
+// replicates compares replication ids, because one master can have several addresses.
+func (c *crew) replicates(replica *node.Entry) bool {
+	if m := c.masterOf(replica); m != nil && m.Info["master_replid"] != "" && m.Info["master_replid"] != replica.Info["master_replid"] {
+		return false
+	}
+	return replica.Info["master_link_status"] == "up"
+}
+
+// lacksReplica reports whether an entry is a master that should have a successor, and is known to
+// have none.
+func (c *crew) lacksReplica(master *node.Entry) bool {
+	if c.Overseer == node.Unseen || master.Role != node.AsMaster || !master.Carries {
+		return false
+	}
+	if master.Info["connected_slaves"] == "0" {
+		return true
+	}
+	for i := range c.Entries {
+		e, state := &c.Entries[i], c.members[i].State
+		barred := c.Overseer == node.BySentinels && e.Info["slave_priority"] == "0"
+		if e.Role == node.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !barred {
+			return false
+		}
+	}
+	return c.Hidden == nil && c.Omitted == 0
+}
+
+// possibleVotes returns how many witnesses name the leading master, or might do so.
+func (c *crew) possibleVotes() int {
+	_, votes := c.Leading()
+	for i := range c.Entries {
+		if e := &c.Entries[i]; c.isWitness(e) && e.Vote == "" && c.members[i].State == MemberUnknown {
+			votes++
+		}
+	}
+	return votes + c.Omitted
+}
+
+// fragile reports whether the loss of one more server is known to stop the node.
+func (c *crew) fragile() bool {
+	if c.Overseer == node.Unseen || len(c.Entries) == 0 {
+		return false
+	}
+	majority, alive := c.Witnesses/2+1, c.Witnesses
+	for i := range c.Entries {
+		e := &c.Entries[i]
+		if c.lacksReplica(e) {
+			return true
+		}
+		if c.isWitness(e) && c.members[i].State == MemberDown {
+			alive--
+		}
+	}
+	return c.guarded && c.possibleVotes() <= majority || c.Overseer == node.BySentinels && alive < max(majority, c.Quorum)
+}
+
+func masters(endpoints []string) string {
+	switch len(endpoints) {
+	case 0:
+		return "no master"
+	case 1:
+		return "the master " + endpoints[0]
+	}
+	return "the masters " + few(endpoints, ", ")
+}
+
+// few joins the first items of a list, so that a finding stays short in a large cluster.
+func few(items []string, separator string) string {
+	const shown = 5
+	if len(items) <= shown {
+		return strings.Join(items, separator)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:shown], separator), separator, len(items)-shown)
+}
+
+// oneLine bounds a text that has come from a server.
+func oneLine(text string) string {
+	const longest = 500
+	if len(text) > longest {
+		text = strings.ToValidUTF8(text[:longest], "") + "…"
+	}
+	return strings.Join(strings.Fields(text), " ")
+}

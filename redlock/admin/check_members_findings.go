@@ -1,0 +1,134 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/node"
+)
+
+// takeoverSkew is by how much clocks may differ between servers that take over keys from each other.
+// NTP does far better, and the allowance for drift of a short TTL covers little more.
+const takeoverSkew = 250 * time.Millisecond
+
+// findings returns at most one finding of each sort, however many members there are.
+func (c *crew) findings() (found []Finding) {
+	for _, f := range []Finding{c.witnessFinding(), c.successorFinding(), c.replicaFinding(), c.clockFinding(), c.unknownFinding()} {
+		if f.Seen != "" {
+			f.Node = c.node
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// describe returns a sentence about each member that matches.
+func (c *crew) describe(matches func(*node.Entry, MemberState) bool) (sentences []string) {
+	for i, m := range c.members {
+		if matches(&c.Entries[i], m.State) {
+			sentences = append(sentences, m.String())
+		}
+	}
+	return sentences
+}
+
+// failsAsWitness includes one that rejects our login, since that costs its vote as well.
+func (c *crew) failsAsWitness(e *node.Entry, state MemberState) bool {
+	return c.isWitness(e) && (e.Err != nil && !errors.Is(e.Err, node.ErrNotAsked) || state == MemberDisagrees)
+}
+
+func (c *crew) witnessFinding() Finding {
+	f := Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "witness",
+		Endangers: "availability: a failover needs a majority of the witnesses, and so does every lock under the failover guard",
+		Fix:       "start each Sentinel, and let clients reach it and log in; after removing one for good, run SENTINEL RESET on the others, one at a time",
+	}
+	witnesses := "Sentinels"
+	if c.Overseer == node.ByCluster {
+		witnesses = "members"
+		f.Fix = "start each member, and let clients reach it and log in at its announced address or one in the URL; after removing one for good, run CLUSTER FORGET on the others"
+	}
+	if failing := c.describe(c.failsAsWitness); len(failing) > 0 {
+		_, votes := c.Leading()
+		f.Seen = fmt.Sprintf("%s; %d of %d %s agree", few(failing, "; "), votes, c.Witnesses, witnesses)
+	}
+	return f
+}
+
+func (c *crew) successorFinding() Finding {
+	var alone []string
+	for i := range c.Entries {
+		if c.lacksReplica(&c.Entries[i]) {
+			alone = append(alone, c.members[i].Addr)
+		}
+	}
+	f := Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "replica",
+		Endangers: "availability: if such a master fails, nothing can take over its locks",
+		Fix:       "give each master a replica that can be promoted",
+	}
+	if len(alone) > 0 {
+		f.Seen = "no replica can take over from " + masters(alone)
+	}
+	return f
+}
+
+// replicaFinding leaves out the replicas that witnessFinding names.
+func (c *crew) replicaFinding() Finding {
+	failing := c.describe(func(e *node.Entry, state MemberState) bool {
+		return e.Role == node.AsReplica && e.Carries && state != MemberUp && state != MemberUnknown && !c.failsAsWitness(e, state)
+	})
+	return Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "replica", Seen: few(failing, "; "),
+		Endangers: "availability: such a replica cannot take over, or clients would not reach it",
+		Fix:       "start the replica, see its log, and let clients reach it at its announced address",
+	}
+}
+
+// clockFinding reports only the difference that round trips cannot explain.
+func (c *crew) clockFinding() Finding {
+	f := Finding{
+		Level: LevelWarning, Kind: FindingUnsafe, What: "clock",
+		Endangers: endsExclusion + " after a failover or the move of a slot, even a planned one, because keys carry the time at which they expire",
+		Fix:       fixClock,
+	}
+	if c.guarded {
+		f.Kind, f.Endangers = FindingDegraded, "held locks: they can expire early after a failover or the move of a slot"
+	}
+	timed := slices.DeleteFunc(slices.Clone(c.Entries), func(e node.Entry) bool { return !e.Carries || e.Clock == node.Reading{} })
+	worst := takeoverSkew
+	for _, ahead := range timed {
+		for _, behind := range timed {
+			if skew := ahead.Clock.Offset - behind.Clock.Offset - ahead.Clock.Margin - behind.Clock.Margin; skew > worst {
+				worst = skew
+				f.Seen = oneLine(fmt.Sprintf("the clock of %s is at least %v ahead of that of %s", ahead.Endpoint, skew.Truncate(time.Millisecond), behind.Endpoint))
+			}
+		}
+	}
+	return f
+}
+
+// unknownFinding says what Check could not see, so that silence never passes for health.
+func (c *crew) unknownFinding() Finding {
+	unknown := c.describe(func(e *node.Entry, state MemberState) bool {
+		return state == MemberUnknown && !c.failsAsWitness(e, state)
+	})
+	for i := range c.Entries {
+		if e := &c.Entries[i]; e.Carries && c.members[i].State == MemberUp && e.Clock == (node.Reading{}) {
+			unknown = append(unknown, "the clock of "+c.members[i].Addr+" is unknown")
+		}
+	}
+	if c.Omitted > 0 {
+		unknown = slices.Insert(unknown, 0, fmt.Sprintf("the state of %d more is unknown, because they are hidden or too many to ask", c.Omitted))
+	}
+	if c.Hidden != nil {
+		unknown = slices.Insert(unknown, 0, "whether other servers are down is unknown: "+oneLine(c.Hidden.Error()))
+	}
+	return Finding{
+		Level: LevelInfo, Kind: FindingDegraded, What: "members", Seen: few(unknown, "; "),
+		Endangers: "nothing by itself, but Check cannot see whether a failover would work, or compare all clocks",
+		Fix:       "run it where it reaches all servers; " + allow,
+	}
+}

@@ -1,0 +1,115 @@
+package admin_test
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+// The indexes of the entries of a healthy roster.
+const master, replica, witness = 0, 1, 2
+
+// healthy returns a master and its replica. Three Sentinels or three more masters watch them.
+func healthy(overseer node.Overseer) node.Roster {
+	clock := node.Reading{Offset: time.Hour, Margin: time.Millisecond}
+	r := node.Roster{Overseer: overseer, Entries: []node.Entry{
+		{Endpoint: "m", Carries: true, Clock: clock, Info: info.Fields{"role": "master", "connected_slaves": "1", "master_replid": "x"}},
+		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: node.AsReplica},
+	}}
+	for _, name := range []string{"a", "b", "c"} {
+		switch overseer {
+		case node.BySentinels:
+			r.Entries, r.Witnesses, r.Quorum = append(r.Entries, node.Entry{Endpoint: name, Role: node.AsSentinel, Vote: "m"}), 3, 2
+		case node.ByCluster:
+			r.Entries, r.Witnesses = append(r.Entries, node.Entry{Endpoint: name, Shard: name, Clock: clock, Info: info.Fields{"role": "master"}, Vote: "m"}), 5
+			r.Entries[master].Vote, r.Entries[replica].Vote = "m", "m"
+		case node.Unseen:
+		}
+	}
+	return r
+}
+
+func TestWhatARosterMeans(t *testing.T) {
+	type change func(*node.Roster, *node.Entry)
+	silent := func(err error, flagged bool) change {
+		return func(_ *node.Roster, e *node.Entry) {
+			e.Err, e.Flagged, e.Info, e.Clock, e.Vote = err, flagged, nil, node.Reading{}, ""
+		}
+	}
+	says := func(field, value string) change { return func(_ *node.Roster, e *node.Entry) { e.Info[field] = value } }
+	votes := func(vote string) change { return func(_ *node.Roster, e *node.Entry) { e.Vote = vote } }
+	ahead := func(by, margin time.Duration) change {
+		return func(_ *node.Roster, e *node.Entry) { e.Clock = node.Reading{Offset: time.Hour + by, Margin: margin} }
+	}
+	dead, fine := silent(io.EOF, true), func(*node.Roster, *node.Entry) {}
+	const sentinels, cluster, plain = node.BySentinels, node.ByCluster, node.Unseen
+	for name, test := range map[string]struct {
+		overseer node.Overseer
+		guarded  bool
+		entry    int
+		change   change
+		want     string // the entry's state, the findings, and whether the next loss stops the node
+	}{
+		"a healthy group":                 {sentinels, true, witness, fine, "up"},
+		"a healthy cluster":               {cluster, true, witness, fine, "up"},
+		"a dead Sentinel":                 {sentinels, false, witness, dead, "down warning:witness"},
+		"a dead Sentinel, guarded":        {sentinels, true, witness, dead, "down warning:witness fragile"},
+		"a quorum out of reach":           {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Quorum = 4 }, "up fragile"},
+		"a Sentinel behind NAT":           {sentinels, false, witness, silent(io.EOF, false), "unreachable warning:witness"},
+		"a Sentinel that rejects us":      {sentinels, false, witness, silent(redis.Error("NOAUTH"), false), "unknown warning:witness"},
+		"a stale Sentinel":                {sentinels, false, witness, votes("r"), "disagrees warning:witness"},
+		"hidden Sentinels":                {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Omitted = 2 }, "up info:members"},
+		"hidden replicas":                 {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Hidden = io.EOF }, "up info:members"},
+		"no connected replica":            {sentinels, false, master, says("connected_slaves", "0"), "up warning:replica fragile"},
+		"a demoted master":                {sentinels, false, master, says("role", "slave"), "disagrees"},
+		"a dead replica":                  {sentinels, false, replica, dead, "down warning:replica warning:replica fragile"},
+		"a replica behind NAT":            {sentinels, false, replica, silent(io.EOF, false), "unreachable warning:replica"},
+		"a replica without its link":      {sentinels, false, replica, says("master_link_status", "down"), "detached warning:replica warning:replica fragile"},
+		"another master's replica":        {sentinels, false, replica, says("master_replid", "y"), "detached warning:replica warning:replica fragile"},
+		"a replica that is barred":        {sentinels, false, replica, says("slave_priority", "0"), "up warning:replica fragile"},
+		"a replica without INFO":          {sentinels, false, replica, says("role", ""), "unknown info:members"},
+		"a replica without TIME":          {sentinels, false, replica, ahead(-time.Hour, 0), "up info:members"},
+		"a service's private replica":     {plain, false, replica, silent(io.EOF, false), "unknown info:members"},
+		"a clock that is ahead":           {plain, false, replica, ahead(300*time.Millisecond, 0), "up warning:clock unsafe"},
+		"a clock that is behind":          {cluster, true, replica, ahead(-time.Second, 0), "up warning:clock"},
+		"a slow reply to TIME":            {plain, false, replica, ahead(time.Second, time.Second), "up"},
+		"the clock of another shard":      {cluster, false, witness, ahead(time.Minute, 0), "up"},
+		"a dead member":                   {cluster, true, witness, dead, "down warning:witness"},
+		"a dead replica in a cluster":     {cluster, false, replica, dead, "down warning:witness warning:replica fragile"},
+		"a member that hides its map":     {cluster, false, witness, votes(""), "unknown info:members"},
+		"a member that cannot be dialled": {cluster, false, witness, silent(node.ErrNotAsked, false), "unknown info:members"},
+	} {
+		r := healthy(test.overseer)
+		test.change(&r, &r.Entries[test.entry])
+		members, findings, fragile := admin.JudgeRoster(r, test.guarded)
+		got := string(members[test.entry].State)
+		for _, f := range findings {
+			if got += fmt.Sprintf(" %v:%s", f.Level, f.What); f.Kind == admin.FindingUnsafe {
+				got += " unsafe"
+			}
+		}
+		if fragile {
+			got += " fragile"
+		}
+		assert.Equal(t, test.want, got, name)
+	}
+}
+
+func TestTheFindingsOfALargeClusterStayShort(t *testing.T) {
+	r := healthy(node.ByCluster)
+	for i := range 100 {
+		r.Entries = append(r.Entries, node.Entry{Endpoint: fmt.Sprint(i), Shard: fmt.Sprint(i), Carries: true, Err: redis.Error(strings.Repeat("x", 4000))})
+	}
+	_, findings, _ := admin.JudgeRoster(r, false)
+	assert.Len(t, findings, 2)
+	assert.Less(t, len(fmt.Sprint(findings)), 4000)
+}

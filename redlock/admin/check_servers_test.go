@@ -1,0 +1,158 @@
+package admin_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+// sight is a report, arranged for tests with real servers.
+type sight struct {
+	*admin.Report
+	members map[string]string // role and state, by address
+	seen    map[string]string // by the word of the finding
+}
+
+func look(t *testing.T, nodes string, opts ...redlock.Option) sight {
+	t.Helper()
+	a, err := admin.New([]string{nodes}, append([]redlock.Option{redlock.WithNodeTimeout(2 * time.Second)}, opts...)...)
+	require.NoError(t, err)
+	defer a.Close()
+	report, err := a.Check(t.Context())
+	require.NoError(t, err)
+	assert.NotContains(t, fmt.Sprint(*report), "sesame")
+	s := sight{report, map[string]string{}, map[string]string{}}
+	for _, m := range report.Members {
+		s.members[m.Addr] += fmt.Sprint(m.Role, " ", m.State)
+	}
+	for _, f := range report.Findings {
+		s.seen[f.What] += f.Seen
+	}
+	return s
+}
+
+func order(t *testing.T, s *servers.Server, command string) {
+	t.Helper()
+	words := strings.Fields(command)
+	var args []any
+	for _, word := range words[1:] {
+		args = append(args, word)
+	}
+	_, err := s.Do(words[0], args...)
+	require.NoError(t, err)
+}
+
+// redirect makes one address lead to another.
+func redirect(from, to string) redlock.Option {
+	return redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == from {
+			addr = to
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	})
+}
+
+func TestCheckSeesAWholeSentinelGroup(t *testing.T) {
+	t.Parallel()
+	lab := servers.For(t)
+	g, err := lab.Group("locks", 1, 3, "requirepass sesame")
+	require.NoError(t, err)
+	at := servers.Addrs(g.Sentinels)
+	url := func(hosts ...string) string { return "redis+sentinel://:sesame@" + strings.Join(hosts, ",") + "/locks" }
+	want := map[string]string{
+		at[0]: "sentinel up", at[1]: "sentinel up", at[2]: "sentinel up", g.Master.Addr(): "master up", g.Replicas[0].Addr(): "replica up",
+	}
+
+	s := look(t, url(at[0], "alias:1"), redirect("alias:1", at[0]))
+	assert.Equal(t, want, s.members, "each Sentinel is found, and appears once")
+	for _, what := range []string{"witness", "replica", "members", "clock"} {
+		assert.NotContains(t, s.seen, what)
+	}
+	assert.Equal(t, "redlock.WithFailoverGuard(30*time.Second)", s.Verdict.AdviceGo)
+
+	s = look(t, strings.Join(at, ","))
+	assert.Equal(t, "--nodes 'redis+sentinel://"+strings.Join(at, ",")+"/locks' --failover-guard 30s", s.Verdict.AdviceFlags)
+
+	s = look(t, url(at[0]), redirect(at[2], at[1]))
+	assert.Contains(t, s.seen["witness"], at[2]+": unreachable (from here, the address leads to another server")
+
+	for _, sentinel := range g.Sentinels {
+		order(t, sentinel, "ACL SETUSER least on >sesame +sentinel|master +sentinel|get-master-addr-by-name")
+	}
+	s = look(t, url(at[:2]...)+"?sentinel_username=least&sentinel_password=sesame")
+	assert.Equal(t, "replica up", s.members[g.Replicas[0].Addr()], "the master names it")
+	assert.Contains(t, s.seen["members"], "the state of 1 more is unknown")
+	assert.NotContains(t, s.seen, "witness")
+
+	other, err := lab.Server()
+	require.NoError(t, err)
+	stale, err := lab.Sentinel("locks", other.Addr(), 2)
+	require.NoError(t, err)
+	assert.Equal(t, "sentinel disagrees", look(t, url(at[0], stale.Addr())).members[stale.Addr()])
+
+	require.NoError(t, g.Sentinels[2].Kill())
+	require.NoError(t, g.Replicas[0].Kill())
+	want[at[2]], want[g.Replicas[0].Addr()] = "sentinel down", "replica down"
+	require.NoError(t, servers.Await("both to be down", func() (bool, error) {
+		s = look(t, url(at[0]), redlock.WithFailoverGuard(time.Minute))
+		return assert.ObjectsAreEqual(want, s.members), nil
+	}))
+	assert.Contains(t, s.seen["witness"], "2 of 3 Sentinels agree")
+	assert.Contains(t, s.seen["replica"], "no replica can take over from the master "+g.Master.Addr())
+	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
+}
+
+func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
+	t.Parallel()
+	g, err := servers.For(t).Group("", 1, 0)
+	require.NoError(t, err)
+	m, r := g.Master.Addr(), g.Replicas[0].Addr()
+	assert.Equal(t, map[string]string{m: "master up", r: "replica up"}, look(t, m).members)
+	assert.Equal(t, "replica unknown", look(t, m, redirect(r, m)).members[r])
+
+	require.NoError(t, g.Replicas[0].Freeze())
+	s := look(t, m, redlock.WithNodeTimeout(500*time.Millisecond))
+	assert.Contains(t, s.seen["members"], r+": unknown (no reply within the node timeout)")
+}
+
+func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(2, 0, "user least on >sesame ~* &* +@all -cluster +cluster|slots")
+	require.NoError(t, err)
+	first, second := c.Shards[0].Master, c.Shards[1].Master
+	spare, err := c.AddReplica(first)
+	require.NoError(t, err)
+	tagged := redlock.WithKeyPrefix("{b}:") // The first master has its slot.
+
+	s := look(t, second.Addr(), redlock.WithKeyPrefix("it's:"))
+	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
+	assert.Equal(t, "no replica can take over from the master "+second.Addr(), s.seen["replica"])
+	assert.Equal(t, `--failover-guard 30s --key-prefix '{locks}:it'\''s:'`, s.Verdict.AdviceFlags)
+	assert.Contains(t, s.Verdict.Advice, "docs/cluster.md")
+
+	s = look(t, "redis://least:sesame@"+second.Addr(), tagged)
+	assert.NotContains(t, s.seen, "replica", "the other shard gets no locks")
+	assert.NotContains(t, s.seen, "witness")
+	assert.Contains(t, s.seen["members"], "CLUSTER NODES: NOPERM")
+	assert.Equal(t, "--failover-guard 30s", s.Verdict.AdviceFlags)
+
+	assert.Equal(t, "replica unreachable", look(t, first.Addr(), redirect(spare.Addr(), second.Addr())).members[spare.Addr()])
+
+	require.NoError(t, spare.Kill())
+	require.NoError(t, servers.Await("the replica to be down", func() (bool, error) {
+		s = look(t, first.Addr(), tagged)
+		return s.members[spare.Addr()] == "replica down", nil
+	}))
+	assert.Contains(t, s.seen["witness"], "2 of 3 members agree")
+	assert.Contains(t, s.seen["replica"], first.Addr())
+}
