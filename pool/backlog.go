@@ -88,17 +88,18 @@ func (b *backlog) take() []Call {
 	return append(append(b[resends].take(), b[upkeep].take()...), b[acquisitions].take()...)
 }
 
-func (b *backlog) takeDue(now time.Duration) (due []Call) {
+// takeIf removes the calls that match, and returns them.
+func (b *backlog) takeIf(matches func(*Call) bool) (taken []Call) {
 	for i := range b {
 		for range b[i].len() {
-			if c, _ := b[i].pop(); c.deadline <= now {
-				due = append(due, c)
+			if c, _ := b[i].pop(); matches(&c) {
+				taken = append(taken, c)
 			} else {
 				b[i].push(c)
 			}
 		}
 	}
-	return due
+	return taken
 }
 
 // favour moves one acquisition to the front when not all can be sent in time. It chooses by the last digits of Began,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/topology"
 )
 
@@ -33,7 +34,9 @@ var (
 	errToReplica = errors.New("a new connection leads to a replica")
 )
 
-func (c *Call) follow() follow.Call { return follow.Call{Began: c.Began, Effect: c.Script.Effect} }
+func (c *Call) follow() follow.Call {
+	return follow.Call{Began: c.Began, Effect: c.Script.Effect, Referred: c.Asking}
+}
 
 func (p *Pool) viewLocked(l *link) follow.View {
 	return follow.View{
@@ -44,11 +47,17 @@ func (p *Pool) viewLocked(l *link) follow.View {
 
 // followLocked makes the policy start over with a link that has come into use.
 func (p *Pool) followLocked(l *link) {
-	v, witnessed := p.viewLocked(l), l.destination.Judge != nil
+	v, c := p.viewLocked(l), follow.Connection{DialledAt: l.dialledAt, Anonymous: l.identity.Server == 0}
+	switch {
+	case p.elects(l):
+		c.Elected = true
+	case l.destination.Judge != nil:
+		c.Askable, c.Vouchable = true, true
+	default:
+		c.Askable = p.config.Moved != nil
+	}
 	p.follower.stop()
-	p.follower.Connect(follow.Connection{
-		DialledAt: l.dialledAt, Anonymous: l.identity.Server == 0, Askable: witnessed || p.config.Moved != nil, Vouchable: witnessed,
-	}, v)
+	p.follower.Connect(c, v)
 	p.armFollowerLocked(v.Now)
 }
 
@@ -63,7 +72,7 @@ func (f *follower) stop() {
 }
 
 // handleLocked tells the policy of an event, unless l has ended, and starts what it asks for. The
-// steps Retry, Drain and Switch are left to the caller.
+// steps Retry, Drain, Switch and Divert are left to the caller.
 //
 //nolint:contextcheck,nolintlint // What it starts belongs to the pool, and not to the call that has caused it.
 func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
@@ -104,9 +113,14 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 // conclude tells the policy of an event after which calls may be free to go.
 func (p *Pool) conclude(l *link, e follow.Event) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.handleLocked(l, e)
+	var diverted deliveries
+	if p.handleLocked(l, e).Has(follow.Divert) {
+		unproven := func(c *Call) bool { return p.follower.MaySend(c.follow()) == follow.Unproven }
+		diverted.add(Result{Err: refusal.Transient(e.Err)}, p.waiting.takeIf(unproven)...)
+	}
 	p.startWriterLocked()
+	p.mu.Unlock()
+	diverted.run()
 }
 
 func (p *Pool) armFollowerLocked(now time.Duration) {
@@ -147,9 +161,12 @@ func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
 	e := follow.Event{Kind: follow.Answered}
-	if judge := l.destination.Judge; judge != nil {
-		e.Answer, e.Err = judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
-	} else if p.callMoved(ctx, l.identity, l.remoteAddr()) {
+	switch {
+	case p.elects(l):
+		e.Answer, e.Err = l.destination.Elect(ctx, l.nodeID)
+	case l.destination.Judge != nil:
+		e.Answer, e.Err = l.destination.Judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
+	case p.callMoved(ctx, l.identity, l.remoteAddr()):
 		e.Answer = follow.Moved
 	}
 	return e
@@ -244,6 +261,8 @@ func (p *Pool) heldBackLocked(c *Call) error {
 		return ErrOverloaded
 	case f.Failure() != nil:
 		return unverified(f.Failure())
+	case p.elects(p.link):
+		return unverified(errElectionTimeout)
 	case f.AwaitsWitnesses():
 		return unverified(errLocateTimeout)
 	}

@@ -53,7 +53,7 @@ func (p *Pool) greetCluster(ctx context.Context, l *link) (err error) {
 		}
 	}
 	l.cluster = l.cluster || s.Clustered
-	s.Clustered = l.cluster
+	s.Clustered, l.nodeID = l.cluster, s.NodeID
 	l.wire.admitSlotMaps(l.cluster)
 	if err := l.admit(ctx, s); err != nil {
 		return err

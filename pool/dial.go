@@ -48,7 +48,7 @@ func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
 		err = p.greetRole(l)
 	}
 	if err == nil && p.config.FailoverGuard > 0 {
-		err = p.greetGuard(l)
+		err = p.greetGuard(ctx, l)
 	}
 	if !stop() {
 		err = cmp.Or(err, ctx.Err()) // and the connection has ended, too

@@ -50,6 +50,9 @@ var errTLSTimeout = fmt.Errorf("connecting: TLS handshake: %w (check whether the
 // errLocateTimeout is ErrTimeout before it was known where to connect.
 var errLocateTimeout = fmt.Errorf("asking the Sentinels for the master: %w", ErrTimeout)
 
+// errElectionTimeout is ErrTimeout before the members of a cluster have agreed.
+var errElectionTimeout = fmt.Errorf("asking the cluster's members for the owner of the locks' slot: %w", ErrTimeout)
+
 // connectTimeout returns the error for calls that time out while the pool connects.
 func (p *Pool) connectTimeout() error {
 	endpoint := p.dialling.Load()

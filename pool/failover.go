@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // The failover guard has two halves. On the server, a script refuses grants for a pause after locks
@@ -58,12 +61,15 @@ func (p *Pool) guard() scripts.Guard {
 
 // greetGuard checks the guard on a new link. So the pause starts when any client first connects to a
 // new master, and not only when one asks for a lock.
-func (p *Pool) greetGuard(l *link) error {
-	switch {
-	case isReply(l.identity.Err), l.sharded:
+func (p *Pool) greetGuard(ctx context.Context, l *link) error {
+	if isReply(l.identity.Err) || l.sharded {
 		return fmt.Errorf("%w without INFO: %w", errNoGuard, l.identity.Err)
-	case l.cluster:
-		return fmt.Errorf("%w on a Redis Cluster, where locks move between servers", errNoGuard)
+	}
+	if l.cluster {
+		// An old master grants locks for as long as most members name it, so no pause may begin before.
+		if owner, err := p.ownsLocks(ctx, l); !owner {
+			return err
+		}
 	}
 	check := Call{Script: p.guard().Check()}
 	command, args := l.encode(&check)
@@ -83,6 +89,30 @@ func (p *Pool) greetGuard(l *link) error {
 	defer p.mu.Unlock()
 	p.notePauseLocked(state.Left)
 	return err
+}
+
+// elects reports whether the members of a cluster must name the server of l before it gets locks.
+func (p *Pool) elects(l *link) bool { return l.cluster && p.config.FailoverGuard > 0 }
+
+// ownsLocks reports whether most members of a cluster name the server of a new link as the owner of
+// the locks' slot. It returns an error only if the guard cannot work on this cluster: the link of
+// any other member is still good for slot maps, redirects and releases.
+func (p *Pool) ownsLocks(ctx context.Context, l *link) (bool, error) {
+	prefix := p.config.KeyPrefix
+	switch {
+	case !slots.HasTag(prefix):
+		return false, fmt.Errorf("%w on a Redis Cluster unless the key prefix has a hash tag: change it from %q to %q in all clients (see docs/cluster.md)",
+			errNoGuard, prefix, slots.WithTag(prefix))
+	case l.destination.Elect == nil:
+		return false, fmt.Errorf("%w on a Redis Cluster through a redigo pool, which cannot ask the other members: give an address", errNoGuard)
+	case l.nodeID == "":
+		return false, fmt.Errorf("%w on a Redis Cluster without +cluster|slots, +cluster|myid and +cluster|nodes", errNoGuard)
+	}
+	answer, err := l.destination.Elect(ctx, l.nodeID)
+	if errors.Is(err, topology.ErrUncountable) {
+		return false, fmt.Errorf("%w: %w", errNoGuard, err)
+	}
+	return answer == follow.Vouched, nil
 }
 
 // pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the

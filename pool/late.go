@@ -114,7 +114,7 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
-	l, due, cause := p.link, p.waiting.takeDue(now), ErrOverloaded
+	l, due, cause := p.link, p.waiting.takeIf(func(c *Call) bool { return c.deadline <= now }), ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])
 	}

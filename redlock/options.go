@@ -198,7 +198,11 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
 // The key of a crashed holder lasts about four seconds longer than its TTL.
 // The guard keeps the key "redlock:guard:" plus the key prefix. It does not cover eviction. Where it cannot
-// work, every attempt fails with the reason: without INFO in scripts or a replication id, and on a Redis Cluster.
+// work, as without INFO in scripts or a replication id, every attempt fails with the reason.
+//
+// On a Redis Cluster the key prefix must have a hash tag, as in WithKeyPrefix("{locks}:"), so that all
+// locks are in one slot. Instead of opening connections, a Locker then asks a majority of the members
+// who owns that slot. docs/cluster.md says how to change the prefix safely.
 func WithFailoverGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.FailoverGuard = maxTTL })
 }

@@ -25,6 +25,9 @@ type Connection struct {
 	Anonymous bool          // its server shows no run id
 	Askable   bool          // somebody can be asked whether the address has moved
 	Vouchable bool          // and their answer may be [Vouched]
+	// Elected says that its server is a member of a cluster, under the failover guard. Reaching a
+	// member shows nothing about who owns a slot, so only the answer [Vouched] is a proof.
+	Elected bool
 }
 
 // View is the state of the connection at the time of an event.
@@ -42,6 +45,9 @@ type View struct {
 type Call struct {
 	Began  time.Duration
 	Effect scripts.Effect
+	// Referred says that a server has had the call under a proof, and has passed it on because it
+	// is moving the slot here.
+	Referred bool
 }
 
 // Kind is what has happened.
@@ -53,7 +59,7 @@ const (
 	Blocked                   // Call is next, and [Unproven]
 	Refused                   // the server has refused Call with Refusal
 	Announced                 // somebody has heard of a failover
-	Answered                  // the question has Answer, or has failed with Err
+	Answered                  // the question has Answer, or has failed with Err; Deposed has both
 	Checked                   // the dial with the number Check has Finding, or has failed with Err
 	Drained                   // nothing is in flight any more, or the time for that is over
 	Tested                    // the test has had a reply, or has failed with Err
@@ -79,6 +85,7 @@ const (
 	Unmoved Answer = iota // nothing suggests that the address has moved
 	Moved
 	Vouched // a majority of witnesses names the very server of the connection
+	Deposed // it names a server that another pool reaches
 )
 
 // Finding is where the connection of a check has led.
@@ -105,6 +112,7 @@ const (
 	Retry                    // queue the refused call again
 	Test                     // send a command on another connection, and report [Tested]
 	Drop                     // end the connection
+	Divert                   // fail the calls that wait for a proof, so that they can go elsewhere
 )
 
 // An Action is the output of a [Policy].

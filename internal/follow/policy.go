@@ -63,6 +63,9 @@ func (c *connection) idleBefore(call Call) time.Duration {
 func (p *Policy) Connect(c Connection, v View) {
 	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, lockedAt: v.Now, askAt: v.Now + askEvery}
 	p.conn.proof = proof{at: c.DialledAt, byWitnesses: c.Vouchable}
+	if c.Elected {
+		p.conn.proof = proof{at: never, byWitnesses: true}
+	}
 	p.scheduleProbe(v.Now)
 	p.watch(v)
 }

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"math"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -8,6 +9,9 @@ import (
 
 // The pauses after attempts to get a proof have failed: the first and the longest, before jitter.
 const minProofPause, maxProofPause = 25 * time.Millisecond, 500 * time.Millisecond
+
+// never is the time of a proof that there has not been.
+const never = -math.MaxInt64 / 2
 
 // proof is what the guards know of whether the address still leads to the server of the connection.
 type proof struct {
@@ -28,7 +32,7 @@ func (p *Policy) AwaitsWitnesses() bool {
 	return p.conn.proof.byWitnesses && p.conn.check.phase == unchecked
 }
 
-func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 }
+func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Referred }
 
 func (p *Policy) awaitsCheck(c Call) bool {
 	return p.conn.proof.awaited != 0 && (c.Effect == scripts.Grants || c.Effect == scripts.Restores)
@@ -41,16 +45,17 @@ func (p *Policy) proven(c Call) bool {
 // proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
 func (p *Policy) proofDue(c Call) bool {
 	conn := &p.conn
-	underWay := conn.check.phase != unchecked || conn.proof.byWitnesses && conn.question.phase != unasked
+	underWay := conn.check.phase != unchecked && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
 	return p.needsProof(c) && c.Began >= conn.proof.at+ProofLasts/2 && conn.proof.retryAt == 0 && !underWay
 }
 
 // prove gets the proof that a call needs, unless that is under way or backing off.
 func (p *Policy) prove(a *Action, call Call, v View) {
 	conn, c := &p.conn, &p.conn.check
+	checkHelps := !conn.Elected || p.awaitsCheck(call)
 	switch {
-	case conn.proof.retryAt != 0, c.causes&lackOfProof != 0:
-	case c.phase != unchecked && c.number >= conn.proof.awaited && call.Began <= c.began+ProofLasts:
+	case conn.proof.retryAt != 0, checkHelps && c.causes&lackOfProof != 0:
+	case checkHelps && c.phase != unchecked && c.number >= conn.proof.awaited && call.Began <= c.began+ProofLasts:
 		c.causes |= lackOfProof // The running check is recent enough.
 	case !conn.proof.byWitnesses || p.awaitsCheck(call):
 		p.startCheck(a, lackOfProof, ifDifferent, 0, v)
@@ -62,7 +67,7 @@ func (p *Policy) prove(a *Action, call Call, v View) {
 func (p *Policy) scriptsLost(a *Action, v View) {
 	if p.RestartGuard {
 		p.conn.proof.awaited = p.checks + 1
-		p.prove(a, Call{v.Now, scripts.Grants}, v)
+		p.prove(a, Call{Began: v.Now, Effect: scripts.Grants}, v)
 	}
 }
 
@@ -71,7 +76,9 @@ func (p *Policy) reached(c *check) {
 	if c.number >= p.conn.proof.awaited {
 		p.conn.proof.awaited = 0
 	}
-	p.proved(c.began)
+	if !p.conn.Elected {
+		p.proved(c.began)
+	}
 }
 
 func (p *Policy) proved(at time.Duration) {

@@ -50,9 +50,11 @@ func (p *Policy) answered(a *Action, answer Answer, err error, v View) {
 		p.conn.proof.byWitnesses = true
 		p.proved(asked.began)
 	default:
-		p.conn.proof.byWitnesses = false
+		p.conn.proof.byWitnesses = p.conn.Elected
 	}
 	switch {
+	case answer == Deposed:
+		a.Do |= Divert
 	case answer == Moved:
 		p.moved(a, asked.holdUntil, v)
 	case asked.phase == overtaken:

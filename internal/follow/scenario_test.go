@@ -36,12 +36,12 @@ var (
 		"answered": follow.Answered, "checked": follow.Checked, "drained": follow.Drained, "tested": follow.Tested,
 	}
 	effects  = map[string]scripts.Effect{"grant": scripts.Grants, "renewal": scripts.Prolongs}
-	answers  = map[string]follow.Answer{"moved": follow.Moved, "vouched": follow.Vouched}
+	answers  = map[string]follow.Answer{"moved": follow.Moved, "vouched": follow.Vouched, "deposed": follow.Deposed}
 	findings = map[string]follow.Finding{"same": follow.SameServer, "master": follow.OtherMaster, "replica": follow.OtherReplica, "unidentified": follow.Unidentified}
 	refusals = map[string]refusal.Kind{
 		"readonly": refusal.ReadOnly, "oom": refusal.Unwritable, "noperm": refusal.Forbidden, "noscript": refusal.NoScript, "wrongtype": refusal.WrongType,
 	}
-	steps   = [...]string{"ask", "dial", "drain", "switch", "retry", "test", "drop"}
+	steps   = [...]string{"ask", "dial", "drain", "switch", "retry", "test", "drop", "divert"}
 	permits = [...]string{"send", "held", "leaving", "unproven"}
 )
 
@@ -86,6 +86,8 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.DurationVar(&p.Lifetime, "lifetime", p.Lifetime, "")
 	f.BoolVar(&c.Askable, "askable", false, "")
 	f.BoolVar(&c.Vouchable, "vouchable", false, "")
+	f.BoolVar(&c.Elected, "elected", false, "")
+	f.BoolVar(&e.Call.Referred, "referred", false, "")
 	f.BoolVar(&c.Anonymous, "anonymous", false, "")
 	f.IntVar(&v.InFlight, "in-flight", v.InFlight, "")
 	f.Uint64Var(&v.Replies, "replies", v.Replies, "")

@@ -35,6 +35,9 @@ type Destination struct {
 	// Judge, unless it is nil, asks witnesses whether that server is still the one that is meant. It
 	// takes the place of pool.Config.Moved.
 	Judge func(context.Context, topology.Server) (follow.Answer, error)
+	// Elect asks the members of a cluster whether the server with a node id owns the slot of the
+	// locks. The failover guard needs it on a cluster.
+	Elect func(ctx context.Context, nodeID string) (follow.Answer, error)
 }
 
 // Access replaces the fields of the same names in pool.Config, and the login in its address.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -44,6 +45,7 @@ type cluster struct {
 	masters    []*member          // the owners in the latest map, each once
 	twin       error              // set if another node is the same cluster
 	refresh    refresh
+	elections  *elections // nil without the failover guard
 }
 
 // member is a server of a cluster.
@@ -63,6 +65,9 @@ func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
 	n.health.report, n.replaced = c.Monitor, guide.Of(&c).Replaced
 	c.Monitor = func(change pool.Change) { n.changed(n.seed.Pool, change) }
 	guide.Of(&c).Locate = n.locate
+	if c.FailoverGuard > 0 {
+		n.elections = &elections{slot: slots.Of(c.KeyPrefix), voters: map[string]*voter{}}
+	}
 	var err error
 	if n.seed.Pool, err = pool.New(c); err != nil {
 		return nil, err
@@ -80,7 +85,8 @@ func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination,
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	admit := func(ctx context.Context, s topology.Server) error { return n.admit(ctx, endpoint, s) }
-	return guide.Destination{Ways: n.view.Ways(endpoint), Admit: admit}, nil
+	elect := func(ctx context.Context, id string) (follow.Answer, error) { return n.elect(ctx, endpoint, id) }
+	return guide.Destination{Ways: n.view.Ways(endpoint), Admit: admit, Elect: elect}, nil
 }
 
 // isActive reports whether the node is known to be a cluster.
@@ -250,6 +256,10 @@ func (n *cluster) assignLocked() {
 			n.masters = append(n.masters, master)
 		}
 	}
+	if left && n.elections != nil {
+		n.elections.winner = nil
+	}
+	n.keepWinnerLocked()
 	if before != nil && !slices.Equal(before, n.owners) {
 		n.reportNewOwnerLocked()
 	}

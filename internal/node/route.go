@@ -153,7 +153,11 @@ func (c *routed) planRetry(result *pool.Result) bool {
 		c.failure, c.backoff = *result, 0
 		return result.Sent == pool.Never && c.retries <= maxRetries && n.owner(slot) != c.server
 	}
-	switch kind := refusal.Of(result.Err); kind {
+	kind := refusal.Of(result.Err)
+	if kind == refusal.Ask && n.elections != nil && c.call.Script.SetsKeys() {
+		kind = refusal.TryAgain // Under the failover guard only the slot's owner may grant, or begin a pause.
+	}
+	switch kind {
 	case refusal.Moved, refusal.Ask:
 		endpoint, ok := slots.ParseRedirect(refusal.Text(result.Err), c.server.Host())
 		if !ok { // The owner has no address for now.

@@ -1,8 +1,9 @@
 // Package slots knows how a Redis Cluster divides keys among its servers: the slot of a key, the
-// reply to CLUSTER SLOTS, and redirects.
+// replies to CLUSTER SLOTS and CLUSTER NODES, and redirects.
 package slots
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,8 +14,7 @@ const Count = 1 << 14
 
 // Of returns the slot of a key: the CRC-16/XMODEM of its hash tag, or of all of it if it has none.
 func Of(key string) int {
-	_, rest, _ := strings.Cut(key, "{")
-	if tag, _, closed := strings.Cut(rest, "}"); closed && tag != "" {
+	if tag := tagOf(key); tag != "" {
 		key = tag
 	}
 	var crc uint16
@@ -22,6 +22,26 @@ func Of(key string) int {
 		crc = crc<<8 ^ crcTable[byte(crc>>8)^key[i]]
 	}
 	return int(crc) % Count
+}
+
+func tagOf(key string) string {
+	_, rest, _ := strings.Cut(key, "{")
+	if tag, _, closed := strings.Cut(rest, "}"); closed {
+		return tag
+	}
+	return ""
+}
+
+// HasTag reports whether all keys that begin with a prefix are in one slot.
+func HasTag(prefix string) bool { return tagOf(prefix) != "" }
+
+// WithTag returns a key prefix that has a hash tag, and resembles the given one.
+func WithTag(prefix string) string {
+	if HasTag(prefix) {
+		return prefix
+	}
+	stem := strings.TrimRight(strings.NewReplacer("{", "", "}", "").Replace(prefix), ":/._-")
+	return "{" + cmp.Or(stem, "locks") + "}:"
 }
 
 var crcTable = func() (table [256]uint16) {

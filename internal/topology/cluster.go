@@ -36,6 +36,8 @@ type Cluster struct {
 	informant  string    // who has given the latest map
 	redirects  []string  // where members have sent us, while there is no map
 
+	lastVoters []string // the endpoints of the majority in the latest [Election] that had one
+
 	turn      int // rotates the witnesses
 	censusAt  time.Duration
 	doubtedAt map[string]time.Duration // when the server at an endpoint has last caused a census
@@ -92,11 +94,14 @@ func (c *Cluster) Map() slots.Map { return c.current }
 // MasterOf returns the endpoint that gets the commands for a range of the map. A cluster of one
 // shard stays on the listed address for as long as its master does: behind a tunnel or a mapped
 // port, the address that it announces cannot be reached.
-func (c *Cluster) MasterOf(r slots.Range) string {
-	if c.sole != "" {
+func (c *Cluster) MasterOf(r slots.Range) string { return c.Routed(r.Members[0].Endpoint) }
+
+// Routed is [Cluster.MasterOf] for the master that announces an endpoint.
+func (c *Cluster) Routed(announced string) string {
+	if announced == c.sole && c.sole != "" {
 		return c.listed[0]
 	}
-	return r.Members[0].Endpoint
+	return announced
 }
 
 func (c *Cluster) masters() (endpoints []string) {

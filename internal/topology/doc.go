@@ -32,6 +32,14 @@
 //   - Rotation. The masters are asked for the map in turn, and others if all of them are in trouble.
 //     While a master is in trouble, a census prefers the map that has replaced it.
 //
+// Under the failover guard, an [Election] also decides who owns the slot of the locks:
+//
+//   - Majority. The owner is the member that most members name, by its node id.
+//   - Whole cluster. The members are all that a voter knows: masters, replicas and dead ones. So an
+//     old master and its successor count the same voters.
+//   - One vote. A member has one vote under all its addresses, and a server of another cluster has none.
+//   - Economy. The majority of the last election is asked first, and the others only if it fails.
+//
 // For both, an announced address is a hint, and one of several [Way]s:
 //
 //   - The listed address at which a server was reached comes before the one that it announces.

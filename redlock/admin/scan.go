@@ -133,11 +133,11 @@ func (s *scan) requireAllMasters(ctx context.Context) error {
 			return r.Err
 		}
 		text, _ := r.Reply.([]byte)
-		self, holders := slots.ParseHolders(string(text))
-		if self == "" {
+		roster := slots.ParseRoster(string(text), server.Host())
+		if roster.Self == "" {
 			return nil // The server does not tell, so the map is all that can be known.
 		}
-		read, needed = append(read, self), append(needed, holders...)
+		read, needed = append(read, roster.Self), append(needed, roster.Holders()...)
 	}
 	for _, id := range needed {
 		if !slices.Contains(read, id) {

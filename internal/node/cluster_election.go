@@ -1,0 +1,150 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
+)
+
+// electedFor is for how long the winner of an election gets the calls for its slot, whatever a slot
+// map says. The map may be that of a member which has not heard of a failover.
+const electedFor = 2 * follow.ProofLasts
+
+// elections is what the failover guard needs on a cluster. cluster.mu guards it.
+type elections struct {
+	slot   int               // of all locks
+	voters map[string]*voter // by endpoint
+	winner *member           // of the latest election; nil before the first
+	wonAt  time.Duration
+}
+
+// elect finds out whether most members name the server with a node id as the owner of the locks'
+// slot. A connection has reached that server at the endpoint. The slot goes to whom they name.
+func (n *cluster) elect(ctx context.Context, endpoint, id string) (follow.Answer, error) {
+	owner, err := n.holdElection(ctx)
+	if err != nil {
+		return follow.Unmoved, err
+	}
+	if owner.ID == id {
+		n.mu.Lock()
+		routed := n.view.Routed(cmp.Or(owner.Endpoint, endpoint))
+		n.mu.Unlock()
+		return follow.Vouched, n.install(routed)
+	}
+	if owner.Endpoint == "" {
+		return follow.Unmoved, errors.New("the cluster's members know no address for the owner of the locks' slot")
+	}
+	deposed := fmt.Errorf("most of the cluster's members name %s as the owner of the locks' slot", owner.Endpoint)
+	if owner.Endpoint == endpoint {
+		return follow.Moved, deposed // The address has come to lead to another member.
+	}
+	return follow.Deposed, cmp.Or(n.install(owner.Endpoint), deposed)
+}
+
+// install routes the locks' slot to the winner of an election.
+func (n *cluster) install(endpoint string) error {
+	winner, err := n.redirected(n.elections.slot, endpoint, true)
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.elections.winner, n.elections.wonAt = winner, n.clock.Elapsed()
+	return nil
+}
+
+// keepWinnerLocked corrects the owners that a slot map has given.
+func (n *cluster) keepWinnerLocked() {
+	if e := n.elections; e != nil && e.winner != nil && n.clock.Elapsed() < e.wonAt+electedFor {
+		n.owners[e.slot] = e.winner
+	}
+}
+
+// ballot is the answer of the server at an endpoint.
+type ballot struct {
+	endpoint string
+	roster   slots.Roster
+	err      error
+}
+
+// holdElection carries out a [topology.Election], within the node timeout.
+func (n *cluster) holdElection(ctx context.Context) (slots.Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.patience)
+	defer cancel()
+	ballots, slowness, slow := make(chan ballot), time.After(n.patience/8), false
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	election := n.view.Election(n.elections.slot)
+	for ctx.Err() == nil {
+		ask, over := election.Next(slow)
+		if over {
+			break
+		}
+		for _, endpoint := range ask {
+			n.askLocked(endpoint, ballots, ctx.Done()) //nolint:contextcheck // Connections outlive the election.
+		}
+		n.mu.Unlock()
+		var b ballot
+		select {
+		case b = <-ballots:
+		case <-slowness:
+			slow = true
+		case <-ctx.Done():
+		}
+		n.mu.Lock()
+		if b.err != nil {
+			election.Fail(b.endpoint, b.err)
+		} else if b.endpoint != "" {
+			election.Add(b.endpoint, b.roster)
+		}
+	}
+	n.dismissIdleVotersLocked()
+	owner, err := election.Result()
+	if refusal.Of(err) == refusal.Forbidden {
+		err = fmt.Errorf("%w without +cluster|nodes: %w", topology.ErrUncountable, err)
+	}
+	return owner, err
+}
+
+// askLocked has a goroutine send the ballot of the server at an endpoint, unless it is unwanted by then.
+func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-chan struct{}) {
+	if !n.work.Enter() {
+		return
+	}
+	v := n.elections.voters[endpoint]
+	if v == nil {
+		v = n.newVoter(endpoint)
+		n.elections.voters[endpoint] = v
+	}
+	v.askedAt = n.clock.Elapsed()
+	go func() {
+		defer n.work.Done()
+		roster, err := v.ask(unwanted)
+		select {
+		case ballots <- ballot{endpoint, roster, err}:
+		case <-unwanted:
+		}
+	}()
+}
+
+// dismissIdleVotersLocked closes the connections that recent elections have not needed.
+func (n *cluster) dismissIdleVotersLocked() {
+	const keptFor = time.Minute
+	var latest time.Duration
+	for _, v := range n.elections.voters {
+		latest = max(latest, v.askedAt)
+	}
+	for endpoint, v := range n.elections.voters {
+		if v.askedAt+keptFor < latest {
+			v.dismiss()
+			delete(n.elections.voters, endpoint)
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/slots"
+)
+
+// MaxVoters is how many members a cluster may have for an [Election]. Most of them send the list of
+// all of them, so the cost grows with the square of their number.
+const MaxVoters = 100
+
+// ErrUncountable is the cause when no [Election] can succeed until the cluster is changed.
+var ErrUncountable = errors.New("the cluster's members cannot be counted")
+
+// An Election asks the members of a cluster who owns a slot. It takes no answer from an earlier one.
+type Election struct {
+	cluster *Cluster
+	slot    int
+
+	asked, pending map[string]bool // by endpoint
+	widened        bool            // the voters of the last election have not been enough
+
+	electorate map[string]slots.Member // by id: everybody whom a voter knows
+	votes      map[string]vote         // by the id of the voter
+	failures   []error
+	hopeless   error // see ErrUncountable
+}
+
+type vote struct {
+	from  string // the endpoint
+	owner string // the id that it names; empty if it knows no owner
+}
+
+// Election begins an election for a slot.
+func (c *Cluster) Election(slot int) *Election {
+	return &Election{
+		cluster: c, slot: slot, asked: map[string]bool{}, pending: map[string]bool{},
+		electorate: map[string]slots.Member{}, votes: map[string]vote{},
+	}
+}
+
+// Next returns the endpoints to ask now, and whether the election is over. It begins with the
+// majority of the last election, and asks all others only if that falls short or is slow.
+func (e *Election) Next(slow bool) (ask []string, over bool) {
+	if winner, _ := e.leader(); e.wins(winner) || e.hopeless != nil {
+		return nil, true
+	}
+	if len(e.asked) == 0 {
+		ask = e.take(e.cluster.lastVoters)
+	}
+	if e.widened = e.widened || slow || len(e.pending) == 0; e.widened {
+		ask = append(ask, e.take(e.candidates())...)
+	}
+	return ask, len(e.pending) == 0
+}
+
+// candidates returns every endpoint at which a member may answer. Behind NAT only the listed ones do.
+func (e *Election) candidates() []string {
+	c := e.cluster
+	endpoints := slices.Concat(c.voters(), c.announced())
+	for _, id := range slices.Sorted(maps.Keys(e.electorate)) {
+		endpoints = append(endpoints, c.endpointOf(e.electorate[id]))
+	}
+	return endpoints
+}
+
+// take notes the endpoints that have not been asked as pending, and returns them.
+func (e *Election) take(endpoints []string) (fresh []string) {
+	for _, endpoint := range endpoints {
+		if endpoint != "" && !e.asked[endpoint] && len(e.asked) < MaxVoters+maxWitnesses {
+			e.asked[endpoint], e.pending[endpoint], fresh = true, true, append(fresh, endpoint)
+		}
+	}
+	return fresh
+}
+
+// endpointOf prefers the endpoint in the slot map, which has the form that the operator has chosen.
+func (c *Cluster) endpointOf(m slots.Member) string {
+	for _, r := range c.current.Ranges {
+		if i := slices.IndexFunc(r.Members, func(other slots.Member) bool { return other.ID == m.ID }); i >= 0 {
+			return r.Members[i].Endpoint
+		}
+	}
+	return m.Endpoint
+}
+
+// Fail notes that the server at an endpoint has not answered.
+func (e *Election) Fail(endpoint string, err error) {
+	delete(e.pending, endpoint)
+	e.failures = append(e.failures, fmt.Errorf("%s: %w", endpoint, err))
+}
+
+// Add takes the answer of the server at an endpoint.
+func (e *Election) Add(endpoint string, r slots.Roster) {
+	known := members{}
+	for _, entry := range r.Entries {
+		known[entry.ID] = true
+	}
+	switch {
+	case strings.Trim(r.Self, "0") == "":
+		e.Fail(endpoint, fmt.Errorf("%w: it shows no node id", ErrUncountable))
+		return
+	case e.cluster.known() && !e.cluster.members.mostlyIn(known):
+		e.Fail(endpoint, errStranger)
+		return
+	}
+	delete(e.pending, endpoint)
+	for _, entry := range r.Entries {
+		if e.electorate[entry.ID].Endpoint == "" {
+			e.electorate[entry.ID] = entry.Member
+		}
+	}
+	if len(e.electorate) > MaxVoters {
+		e.hopeless = fmt.Errorf("%w: there are %d, and the limit is %d", ErrUncountable, len(e.electorate), MaxVoters)
+	}
+	if _, voted := e.votes[r.Self]; !voted {
+		e.votes[r.Self] = vote{from: endpoint, owner: r.OwnerOf(e.slot).ID}
+	}
+}
+
+// leader returns the id that has the most votes, and their number.
+func (e *Election) leader() (id string, votes int) {
+	for _, candidate := range slices.Sorted(maps.Keys(e.electorate)) {
+		if n := len(e.supporters(candidate)); n > votes {
+			id, votes = candidate, n
+		}
+	}
+	return id, votes
+}
+
+// supporters returns the endpoints of the members that name an id.
+func (e *Election) supporters(id string) (endpoints []string) {
+	for _, v := range e.votes {
+		if v.owner == id && id != "" {
+			endpoints = append(endpoints, v.from)
+		}
+	}
+	return endpoints
+}
+
+func (e *Election) needed() int { return len(e.electorate)/2 + 1 }
+
+func (e *Election) wins(id string) bool { return len(e.supporters(id)) >= e.needed() }
+
+// Result ends the election, and returns the member that a majority names. Without any vote, the
+// error wraps those of the witnesses, so that the caller can tell a lasting cause.
+func (e *Election) Result() (slots.Member, error) {
+	winner, votes := e.leader()
+	switch {
+	case e.hopeless != nil:
+		return slots.Member{}, e.hopeless
+	case e.wins(winner):
+		e.cluster.lastVoters = e.supporters(winner)
+		owner := e.electorate[winner]
+		owner.Endpoint = e.cluster.endpointOf(owner)
+		return owner, nil
+	case len(e.votes) == 0 && len(e.pending) == 0:
+		return slots.Member{}, fmt.Errorf("no member tells who owns slot %d: %w", e.slot, errtext.Join(e.absences()))
+	}
+	text := fmt.Sprintf("%d of the cluster's %d members agree on the owner of slot %d, and %d must",
+		votes, max(len(e.electorate), len(e.cluster.members)), e.slot, e.needed())
+	if absences := e.absences(); len(absences) > 0 {
+		text += ": " + errtext.Join(absences).Error()
+	}
+	return slots.Member{}, errors.New(text)
+}
+
+// absences returns why the first few witnesses have cast no vote.
+func (e *Election) absences() []error {
+	const most = 3
+	all := slices.Clone(e.failures)
+	for _, endpoint := range slices.Sorted(maps.Keys(e.pending)) {
+		all = append(all, fmt.Errorf("%s: no reply", endpoint))
+	}
+	return all[:min(len(all), most)]
+}
