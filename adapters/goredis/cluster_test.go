@@ -42,6 +42,15 @@ func TestAClientOfAClusterReachesEveryShard(t *testing.T) {
 				require.NoError(t, err)
 				require.NoError(t, k.Release(t.Context()))
 			}
+
+			guarded, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second),
+				redlock.WithKeyPrefix("{locks}:"), redlock.WithFailoverGuard(time.Hour))
+			require.NoError(t, err)
+			defer guarded.Close()
+			_, err = guarded.TryAcquire(t.Context(), "job")
+			var failed *redlock.QuorumError
+			require.ErrorAs(t, err, &failed)
+			require.Positive(t, failed.Pause, "the members have named a master, whose first pause has begun: %v", err)
 		})
 	}
 }
