@@ -18,12 +18,14 @@ type Entry struct {
 	Member
 	Slots     []Range  // those that it owns, without their members
 	Receivers []string // the ids of the members to which it is moving slots
+	ReplicaOf string   // the id of its master; empty unless it is a replica
+	Failing   bool     // that server takes it for down
 }
 
 // ParseRoster reads the reply to CLUSTER NODES of the server at the endpoint from. It leaves out
 // servers that are only being introduced, since their ids are provisional.
 func ParseRoster(text, from string) Roster {
-	const id, address, flags, firstSlot = 0, 1, 2, 8
+	const id, address, flags, master, firstSlot = 0, 1, 2, 3, 8
 	var r Roster
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
@@ -31,6 +33,10 @@ func ParseRoster(text, from string) Roster {
 			continue
 		}
 		e := Entry{Member: Member{ID: fields[id]}}
+		set := strings.Split(fields[flags], ",")
+		if e.Failing = slices.Contains(set, "fail") || slices.Contains(set, "fail?"); slices.Contains(set, "slave") {
+			e.ReplicaOf = fields[master]
+		}
 		if strings.Contains(fields[flags], "myself") {
 			r.Self = e.ID
 		}
