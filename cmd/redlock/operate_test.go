@@ -233,6 +233,17 @@ func TestCheckReportsFindingsAndFailsOnErrors(t *testing.T) {
 	golden(t, "check.json", out, "error", "ok", "reach")
 }
 
+func TestCheckShowsMembersAndAdviceToPeopleAndPrograms(t *testing.T) {
+	report := &admin.Report{
+		Members: []admin.Member{{Node: "group", Addr: "s:1", Role: admin.RoleSentinel, State: admin.MemberDown, Seen: "\x1b[2J"}},
+		Verdict: admin.Verdict{Advice: "a", AdviceFlags: "b", AdviceGo: "c", NoReplicas: true},
+	}
+	assert.Contains(t, reportText(report), "members of group:\n  sentinel  s:1  down  \\x1b[2J\n")
+	var out strings.Builder
+	require.NoError(t, writeJSON(&out, describeReport(report)))
+	golden(t, "check_members.json", out.String(), "sentinel", "down")
+}
+
 func TestStrictCheckFailsOnWarnings(t *testing.T) {
 	_, env := clusterWith(t) // of nodes that started a moment ago, which is one
 	status, out, _ := program(t.Context(), env, "check")

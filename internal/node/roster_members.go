@@ -49,7 +49,7 @@ func (c rollCall) listMembers(ctx context.Context, p *pool.Pool, keyPrefix strin
 			return err
 		}
 		text, err := redis.String(conn.Do("CLUSTER", "NODES"))
-		listed := parseClusterNodes(text)
+		listed := slots.ParseRoster(text, p.Host()).Entries
 		if members = mergeMembers(s.Map, listed, keyPrefix); len(listed) == 0 {
 			hidden = fmt.Errorf("CLUSTER NODES: %w", cmp.Or(secret.Cleaned(err), errors.New("malformed reply")))
 		}
@@ -60,10 +60,16 @@ func (c rollCall) listMembers(ctx context.Context, p *pool.Pool, keyPrefix strin
 
 // mergeMembers joins the slot map, which has the addresses that clients dial, and the members of
 // CLUSTER NODES, which include those that are down or have no slots.
-func mergeMembers(m slots.Map, listed []Entry, keyPrefix string) []Entry {
-	members, index := listed, make(map[string]int)
-	for i := range members {
-		index[members[i].ID] = i
+func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members []Entry) {
+	index := make(map[string]int)
+	for i := range listed {
+		l := &listed[i]
+		id := identityOf(l.Member)
+		e := Entry{Endpoint: cmp.Or(l.Endpoint, l.ID), ID: l.ID, Shard: cmp.Or(l.ReplicaOf, id), Flagged: l.Failing}
+		if l.ReplicaOf != "" {
+			e.Role = AsReplica
+		}
+		index[id], members = i, append(members, e)
 	}
 	carrying := make(map[string]bool)
 	for _, r := range m.Ranges {
@@ -96,13 +102,7 @@ func identityOf(m slots.Member) string {
 
 func getsLocks(r slots.Range, keyPrefix string) bool {
 	slot := slots.Of(keyPrefix)
-	return !HasHashTag(keyPrefix) || r.First <= slot && slot <= r.Last
-}
-
-// HasHashTag reports whether a key prefix puts all its keys into one slot.
-func HasHashTag(keyPrefix string) bool {
-	_, rest, _ := strings.Cut(keyPrefix, "{")
-	return strings.Index(rest, "}") > 0
+	return !slots.HasTag(keyPrefix) || r.First <= slot && slot <= r.Last
 }
 
 // memberHearing returns the conversation with a member. Its vote is the set of masters that get

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,29 +48,6 @@ func parseInstances(reply []any) (instances []Entry) {
 		}
 	}
 	return instances
-}
-
-// parseClusterNodes reads the reply to CLUSTER NODES, whose lines begin with
-// "ID HOST:PORT@BUS FLAGS MASTER". A member without an address gets its id as the endpoint.
-func parseClusterNodes(text string) (members []Entry) {
-	const leastFields, longestID = 8, 64
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line)
-		if len(fields) < leastFields || len(fields[0]) > longestID || hasFlag(fields[2], "handshake") {
-			continue
-		}
-		id, flags := fields[0], fields[2]
-		e := Entry{Endpoint: id, ID: id, Shard: id, Flagged: hasFlag(flags, "fail") || hasFlag(flags, "fail?")}
-		address, _, _ := strings.Cut(fields[1], "@")
-		if colon := strings.LastIndexByte(address, ':'); colon > 0 { // An IPv6 address has no brackets here.
-			e.Endpoint = cmp.Or(endpointOf(address[:colon], address[colon+1:]), id)
-		}
-		if hasFlag(flags, "slave") {
-			e.Role, e.Shard = AsReplica, fields[3]
-		}
-		members = append(members, e)
-	}
-	return members
 }
 
 func hasFlag(flags, flag string) bool { return slices.Contains(strings.Split(flags, ","), flag) }

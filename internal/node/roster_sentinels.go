@@ -92,6 +92,7 @@ func (s *sentinelCall) addAnnounced(ctx context.Context, r *Roster) {
 	if answered >= r.Witnesses {
 		return // These peers are listed Sentinels that hide their ids.
 	}
+	slices.SortFunc(peers, func(a, b Entry) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
 	askEach(peers, func(e *Entry) { s.visit(ctx, e, addresses[e.Endpoint], s.hearing(e, true)) })
 	for i := range peers {
 		if peers[i].Err == nil {

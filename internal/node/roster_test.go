@@ -18,20 +18,6 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-const clusterNodesReply = `a 10.0.0.1:6379@16379,name myself,master - 0 0 1 connected 0-16383
-b ::1:6380@16380 slave,fail a 0 0 1 disconnected
-c :0@0 master,fail?,noaddr - 0 0 2 disconnected
-d 10.0.0.4:6379@16379 handshake - 0 0 0 connected
-`
-
-func TestClusterNodesListsMembersThatAreDown(t *testing.T) {
-	assert.Equal(t, []Entry{
-		{Endpoint: "10.0.0.1:6379", ID: "a", Shard: "a"},
-		{Endpoint: "[::1]:6380", ID: "b", Shard: "a", Role: AsReplica, Flagged: true},
-		{Endpoint: "c", ID: "c", Shard: "c", Flagged: true},
-	}, parseClusterNodes(clusterNodesReply))
-}
-
 func TestAClockIsReadInTheMiddleOfTheRoundTrip(t *testing.T) {
 	reply := pool.Reply{Value: []any{[]byte("100"), []byte("0")}, Sent: 2 * time.Second, Received: 4 * time.Second}
 	assert.Equal(t, Reading{Offset: 97 * time.Second, Margin: time.Second}, ReadClock(reply))
@@ -64,7 +50,6 @@ func TestManyHungServersTakeAsLongAsOne(t *testing.T) {
 }
 
 func FuzzRosterReplies(f *testing.F) {
-	f.Add(clusterNodesReply)
 	f.Add("slave0:ip=::1,port=6379,state=online\r\nslave1:ip=a")
 	f.Add("ip 10.0.0.1 port 26379 flags s_down,sentinel")
 	f.Add("1700000000 999999")
@@ -76,10 +61,6 @@ func FuzzRosterReplies(f *testing.F) {
 		for _, e := range append(parseReplicas(info.Parse(text)), parseInstances([]any{words, nil})...) {
 			_, _, err := net.SplitHostPort(e.Endpoint)
 			require.NoError(t, err)
-		}
-		for _, e := range parseClusterNodes(text) {
-			require.NotEmpty(t, e.Endpoint)
-			require.Less(t, len(e.Endpoint), 300)
 		}
 		require.GreaterOrEqual(t, ReadClock(pool.Reply{Value: words}).Offset, time.Duration(0))
 	})

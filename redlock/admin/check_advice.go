@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
-	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -104,10 +104,13 @@ func adviseGuard(servers []*server) advice {
 	n := servers[0]
 	a := n.fitting.advice(n.locker.Locker)
 	if n.fitting == failoverGuard && slices.ContainsFunc(servers, (*server).needsTag) {
-		prefix := "{locks}:" + n.locker.KeyPrefix // The old prefix keeps programs apart, as before.
+		prefix := slots.WithTag(n.locker.KeyPrefix)
 		a.text += "; " + useHashTag
 		a.flags += " --key-prefix " + shellQuoted(prefix)
 		a.code += fmt.Sprintf(", redlock.WithKeyPrefix(%q)", prefix)
+	}
+	if n.fitting == failoverGuard && slices.ContainsFunc(servers, func(n *server) bool { return n.clustered() && n.crew.Hidden != nil }) {
+		a.text += "; first " + allowElections
 	}
 	return a
 }
@@ -135,7 +138,7 @@ func adviseSentinelURL(servers []*server) advice {
 }
 
 // needsTag reports whether the failover guard would need another key prefix on this server.
-func (n *server) needsTag() bool { return n.clustered() && !node.HasHashTag(n.locker.KeyPrefix) }
+func (n *server) needsTag() bool { return n.clustered() && !slots.HasTag(n.locker.KeyPrefix) }
 
 func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 

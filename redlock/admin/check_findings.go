@@ -10,6 +10,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -20,6 +21,7 @@ const (
 	operations     = manual + "operations.md"
 	useHashTag     = "on a Redis Cluster the guard needs a key prefix with a hash tag: see " + manual + "cluster.md for how to move to it"
 	useSentinelURL = "write one redis+sentinel:// URL with all Sentinels of the group, and with logins as in " + manual + "addresses.md#sentinels"
+	allowElections = "allow +cluster|slots +cluster|myid +cluster|nodes"
 	fixClock       = "run an NTP client on each server, and let it slew the clock, not step it"
 	unsupported    = "do without it, or use a server that supports it"
 	allow          = "see " + operations + "#setting-up-nodes for the rights that this user needs"
@@ -32,9 +34,13 @@ func (n *server) findings() (found []Finding) {
 			Seen: strings.Join(strings.Fields(seen), " "), Endangers: endangers, Fix: fix,
 		})
 	}
+	fixWitnesses := "" // Without their majority, a server that works seems unreachable or slow.
+	if n.crew.lacksMajority() {
+		fixWitnesses = n.crew.witnessFinding().Fix
+	}
 	if err := n.failed["reach"]; err != nil {
 		add(LevelError, FindingUnreachable, "reach", err.Error(), "availability: fewer other nodes may fail",
-			"check that the node runs, then its address, password, TLS and firewall")
+			cmp.Or(fixWitnesses, "check that the node runs, then its address, password, TLS and firewall"))
 		return found // nothing else is known
 	}
 	// INFO shows a negative uptime after the server's clock was set back.
@@ -57,10 +63,14 @@ func (n *server) findings() (found []Finding) {
 	}
 	if n.refusesGuard() && n.needsTag() {
 		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable, "change the key prefix; "+useHashTag)
+	} else if n.refusesGuard() && n.clustered() {
+		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable, allowElections+", and see "+manual+"cluster.md#the-failover-guard")
 	} else if n.refusesGuard() {
 		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable,
 			"allow INFO and TIME, also in scripts, on a server that shows a replication id; or use three independent servers without WithFailoverGuard (--failover-guard)")
-	} else if err := n.failed["scripts"]; errors.Is(err, pool.ErrTimeout) {
+	} else if err := n.failed["scripts"]; err != nil && fixWitnesses != "" {
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixWitnesses)
+	} else if errors.Is(err, pool.ErrTimeout) {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout (--node-timeout): connecting takes several round trips")
 	} else if err != nil && !n.quarantined() {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixFor(err, "see "+operations+"#what-check-finds: a right, memory or replicas are missing"))
@@ -166,7 +176,9 @@ func (n *server) refusesGuard() bool {
 	if n.locker.Node.FailoverGuard == 0 || err == nil || !pool.Permanent(err) {
 		return false
 	}
-	return n.failed["info"] != nil || n.needsTag() || refusal.Of(err) == refusal.NoGuard
+	// A cluster is refused by the client, so there is no reply that would tell why.
+	refused := refusal.Of(err) == refusal.None && !errors.Is(err, slots.ErrSameCluster) || errors.Is(err, topology.ErrUncountable)
+	return n.failed["info"] != nil || n.clustered() && refused || refusal.Of(err) == refusal.NoGuard
 }
 
 func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.refusesGuard() }
@@ -197,6 +209,9 @@ func (n *server) hidesEviction() bool {
 // guardable reports whether the server would grant locks with the failover guard, given a key prefix
 // that suits it. A cluster that refuses the guard for its prefix runs no trial, so its INFO decides.
 func (n *server) guardable() bool {
+	if n.crew.uncountable() {
+		return false
+	}
 	return n.failed["guardable"] == nil || n.refusesGuard() && n.needsTag() && n.info["master_replid"] != ""
 }
 

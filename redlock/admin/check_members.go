@@ -8,6 +8,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // crew is a node's roster, with the state of each entry. Its methods do no I/O.
@@ -113,6 +114,18 @@ func (c *crew) possibleVotes() int {
 		}
 	}
 	return votes + c.Omitted
+}
+
+// lacksMajority reports whether too few witnesses agree for the failover guard to allow any lock.
+func (c *crew) lacksMajority() bool {
+	_, votes := c.Leading()
+	return c.guarded && votes <= c.Witnesses/2 && len(c.describe(c.failsAsWitness)) > 0
+}
+
+// uncountable reports whether this is a cluster whose members the failover guard cannot ask.
+func (c *crew) uncountable() bool {
+	undialled := func(e node.Entry) bool { return errors.Is(e.Err, node.ErrNotAsked) }
+	return c.Overseer == node.ByCluster && (c.Witnesses > topology.MaxVoters || slices.ContainsFunc(c.Entries, undialled))
 }
 
 // fragile reports whether the loss of one more server is known to stop the node.

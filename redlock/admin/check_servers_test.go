@@ -3,7 +3,9 @@ package admin_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +112,11 @@ func TestCheckSeesAWholeSentinelGroup(t *testing.T) {
 	assert.Contains(t, s.seen["witness"], "2 of 3 Sentinels agree")
 	assert.Contains(t, s.seen["replica"], "no replica can take over from the master "+g.Master.Addr())
 	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
+
+	require.NoError(t, g.Sentinels[1].Kill())
+	s = look(t, url(at[0]), redlock.WithFailoverGuard(time.Minute))
+	assert.Equal(t, "master up", s.members[g.Master.Addr()])
+	assert.Contains(t, s.Verdict.Advice, "start each Sentinel")
 }
 
 func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
@@ -137,7 +144,7 @@ func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 	s := look(t, second.Addr(), redlock.WithKeyPrefix("it's:"))
 	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
 	assert.Equal(t, "no replica can take over from the master "+second.Addr(), s.seen["replica"])
-	assert.Equal(t, `--failover-guard 30s --key-prefix '{locks}:it'\''s:'`, s.Verdict.AdviceFlags)
+	assert.Equal(t, `--failover-guard 30s --key-prefix '{it'\''s}:'`, s.Verdict.AdviceFlags)
 	assert.Contains(t, s.Verdict.Advice, "docs/cluster.md")
 
 	s = look(t, "redis://least:sesame@"+second.Addr(), tagged)
@@ -145,8 +152,24 @@ func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 	assert.NotContains(t, s.seen, "witness")
 	assert.Contains(t, s.seen["members"], "CLUSTER NODES: NOPERM")
 	assert.Equal(t, "--failover-guard 30s", s.Verdict.AdviceFlags)
+	assert.Contains(t, s.Verdict.Advice, "+cluster|nodes")
+
+	guard := redlock.WithFailoverGuard(time.Minute)
+	assert.Contains(t, look(t, "redis://least:sesame@"+second.Addr(), tagged, guard).seen, "guard")
+	s = look(t, second.Addr(), tagged, guard)
+	assert.Equal(t, []string{"pause", "reach"}, slices.Sorted(maps.Keys(s.seen)), s.Findings)
+	assert.Equal(t, admin.Verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"}, s.Verdict)
 
 	assert.Equal(t, "replica unreachable", look(t, first.Addr(), redirect(spare.Addr(), second.Addr())).members[spare.Addr()])
+
+	cutOff := redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != first.Addr() {
+			return nil, errTest
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	})
+	s = look(t, first.Addr(), tagged, guard, cutOff, redlock.WithNodeTimeout(500*time.Millisecond))
+	assert.Contains(t, s.Verdict.Advice, "start each member", s.Findings)
 
 	require.NoError(t, spare.Kill())
 	require.NoError(t, servers.Await("the replica to be down", func() (bool, error) {

@@ -465,7 +465,8 @@ func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
 	b.Examine(found)
 	page := tables(t, b.View("", ""))
 	assert.Contains(t, page["verdict"][1][1], "not in order")
-	assert.Equal(t, []string{"warning", "b:6379", "replica", "down", "refused"}, page["members"][1])
+	assert.Equal(t, []string{"warning", "b:6379", "replica", "down", "refused"}, page["members"][2])
+	assert.Equal(t, []string{"node", "redis3:6379"}, page["members"][0])
 	assert.Equal(t, []string{"yes", "no", "no", "no", "unknown"}, column(page["survives"], 2))
 	assert.Equal(t, []string{"guard it", "--flag", "Option()"}, column(page["advice"], 2))
 }

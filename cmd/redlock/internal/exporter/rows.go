@@ -81,6 +81,11 @@ func (r nodeRow) cells() []string {
 	return []string{level.String(), r.addr, string(r.state)}
 }
 
+// headingRow names the node whose members follow.
+type headingRow string
+
+func (r headingRow) cells() []string { return []string{"node", string(r)} }
+
 type memberRow admin.Member
 
 func (r memberRow) cells() []string {

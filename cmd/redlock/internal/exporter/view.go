@@ -21,7 +21,7 @@ const (
 type View struct {
 	verdict   []verdictRow
 	nodes     []nodeRow
-	members   []memberRow
+	members   []row
 	survives  []survivalRow
 	advice    []adviceRow
 	findings  []findingRow
@@ -44,7 +44,10 @@ func (b *Board) View(search, order string) View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := View{verdict: b.verdict(), nodes: b.nodes, findings: b.findingRows(), survives: b.survivalRows(), advice: b.adviceRows()}
-	for _, m := range b.members {
+	for i, m := range b.members {
+		if len(b.nodes) > 1 && (i == 0 || m.Node != b.members[i-1].Node) {
+			v.members = append(v.members, headingRow(m.Node))
+		}
 		v.members = append(v.members, memberRow(m))
 	}
 	search = strings.ToLower(search)
