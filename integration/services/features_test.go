@@ -3,6 +3,7 @@ package services
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -240,6 +241,9 @@ func tryCheck(t *testing.T, s *service) error {
 		"eviction": s.evicts, "channels": s.polls, "listing": s.refuses["List"] != "", "fencing": s.refuses["fencing"] != "",
 	} {
 		assert.Equal(t, want, found[what], "%s in %v", what, report.Findings)
+	}
+	if s.cluster { // The guard is refused only for want of a hash tag.
+		advice = slices.DeleteFunc(advice, regexp.MustCompile("hash tag").MatchString)
 	}
 	for feature, option := range map[string]string{"restart guard": "WithRestartGuard", "failover guard": "WithFailoverGuard"} {
 		if s.refuses[feature] != "" {
