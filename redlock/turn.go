@@ -18,7 +18,7 @@ func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event)
 		c.waiter = l.queues.newWaiter(c.config)
 	}
 	w := c.waiter
-	c.wanted = key
+	c.wanted, c.blocked = key, c.selfBlocked(ctx, key)
 	v := c.view(ctx, c.queueNode())
 	for len(w.events) > 0 { // These arrived during the attempt.
 		c.policy.Handle(<-w.events, v)
@@ -78,7 +78,7 @@ func (c *contender) nextEvent(ctx context.Context, timer *time.Timer) (waiting.E
 }
 
 func (c *contender) queueNode() int {
-	node, _ := c.locker.queueNodes(c.wanted, c.policy.Avoided())
+	node, _ := c.locker.queueNodes(c.wanted, c.policy.Avoided()|c.blocked)
 	return node
 }
 

@@ -162,10 +162,11 @@ type contender struct {
 	bar    *time.Ticker // nil unless the caller keeps new readers out
 
 	policy   waiting.Waiter
-	acquired bool         // the caller has the lock
-	met      bool         // others hold the lock, or want it
-	wanted   string       // the key that the caller has queued for
-	last     *QuorumError // why the caller does not have the lock, or nil if that is not known yet
+	acquired bool          // the caller has the lock
+	met      bool          // others hold the lock, or want it
+	wanted   string        // the key that the caller has queued for
+	blocked  waiting.Nodes // where an outer lock of the caller has that key
+	last     *QuorumError  // why the caller does not have the lock, or nil if that is not known yet
 }
 
 // begin waits for the caller's turn if others are known to come first.

@@ -14,12 +14,18 @@ type tie struct {
 	done  <-chan struct{}
 	lock  Lock
 	outer *tie // the other locks that the context ends with
+	above *tie // the nearest tie among the context's ancestors, whether it counts or not
 }
 
 type tieKey struct{}
 
+func nearest(ctx context.Context) *tie {
+	t, _ := ctx.Value(tieKey{}).(*tie)
+	return t
+}
+
 func tieOf(ctx context.Context) *tie {
-	if t, ok := ctx.Value(tieKey{}).(*tie); ok && t.done == ctx.Done() {
+	if t := nearest(ctx); t != nil && t.done == ctx.Done() {
 		return t
 	}
 	return nil
@@ -28,14 +34,14 @@ func tieOf(ctx context.Context) *tie {
 // WithLock is [WithCancelCause] for a context that the caller cancels when the lock ends.
 func WithLock(parent context.Context, lock Lock) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), lock, tieOf(parent)}), cancel
+	return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), lock, tieOf(parent), nearest(parent)}), cancel
 }
 
 // WithCancelCause is [context.WithCancelCause], and keeps what [EndsWith] knows about parent.
 func WithCancelCause(parent context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	if t := tieOf(parent); t != nil {
-		return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), t.lock, t.outer}), cancel
+		return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), t.lock, t.outer, t.above}), cancel
 	}
 	return ctx, cancel
 }
@@ -44,6 +50,18 @@ func WithCancelCause(parent context.Context) (context.Context, context.CancelCau
 func EndsWith(ctx context.Context) iter.Seq[Lock] {
 	return func(yield func(Lock) bool) {
 		for t := tieOf(ctx); t != nil; t = t.outer {
+			if !yield(t.lock) {
+				return
+			}
+		}
+	}
+}
+
+// Under yields the locks from whose contexts ctx is derived, even if it is detached from them or has
+// a deadline of its own. They may have ended.
+func Under(ctx context.Context) iter.Seq[Lock] {
+	return func(yield func(Lock) bool) {
+		for t := nearest(ctx); t != nil; t = t.above {
 			if !yield(t.lock) {
 				return
 			}
