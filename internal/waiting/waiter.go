@@ -1,6 +1,9 @@
 package waiting
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Waiter is the state of one caller. Set the exported fields before the first event, which is
 // Yielded or Refused: a caller that meets nobody needs no policy.
@@ -18,7 +21,7 @@ type Waiter struct {
 	placed  bool  // the node has replied to it
 	woken   bool  // the waiter has been given a turn since
 	owed    bool  // that turn came during an attempt, and is still unused
-	ahead   int   // the number of waiters ahead, as last reported
+	ahead   int   // the fewest waiters that were ahead since the latest attempt
 	avoided Nodes // the nodes that the holder lacks
 
 	hasTurn    bool // the next attempt uses a turn
@@ -63,7 +66,7 @@ func (w *Waiter) next(e Event, v View) Step {
 	}
 	switch e.Kind {
 	case Yielded:
-		w.progressAt = v.Now
+		w.progressAt, w.ahead = v.Now, math.MaxInt
 		return w.join()
 	case Refused:
 		return w.refused(e.Refusal, v)
@@ -97,7 +100,8 @@ func (w *Waiter) next(e Event, v View) Step {
 }
 
 func (w *Waiter) refused(r Refusal, v View) Step {
-	w.tried, w.refusal, w.refusedAt, w.progressAt = true, r, v.Now, v.Now
+	w.tried, w.refusal, w.refusedAt = true, r, v.Now
+	w.progressAt, w.ahead = v.Now, math.MaxInt
 	w.avoided &^= r.Refused
 	w.splitDelay = 0
 	if w.owed { // turn
@@ -119,10 +123,10 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 
 // joined applies the first rule that fits the waiter's place.
 func (w *Waiter) joined(p Place, v View) Step {
+	// Only a new best place is progress, because waiters that came together swap places as they rejoin.
 	if p.Ahead < w.ahead {
-		w.progressAt = v.Now
+		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
-	w.ahead = p.Ahead
 	free, split := p.TTL == 0, w.splitDelay > 0
 	lacking := split && free && w.refusal.ByQuorum && !w.refusal.Refused.Has(w.node)
 	switch {
