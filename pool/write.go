@@ -165,7 +165,7 @@ func (l *link) encode(c *Call) (command string, args []any) {
 	if script == nil {
 		command, script = "EVAL", c.Script.Script.Source
 		if l.doubtsRole(c) {
-			script = scripts.OnMasterOnly + c.Script.Script.Source
+			script = c.Script.OnMasterOnly()
 		}
 	}
 	l.args = c.Script.AppendArgs(append(l.args[:0], script), c.slotted)
