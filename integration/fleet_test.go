@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"syscall"
 	"testing"
 	"time"
 
@@ -90,8 +91,9 @@ func playMember(text string) error {
 			return nil
 		case errors.Is(err, redlock.ErrLost):
 			// Its node has gone, and a majority with it. It is told, and begins anew.
+			fmt.Fprintf(os.Stderr, "%s: %v\n", m.Name, err)
 		case err != nil:
-			return err
+			return fmt.Errorf("%s: %w", m.Name, err)
 		}
 	}
 }
@@ -143,6 +145,12 @@ type process struct {
 	stdin io.Closer
 }
 
+// dump ends a process, and returns how it ended. One that was still running prints its goroutines.
+func (p *process) dump() error {
+	_ = p.cmd.Process.Signal(syscall.SIGQUIT) // This fails only if the process has ended.
+	return p.cmd.Wait()
+}
+
 func newFleet(t *testing.T, ttl time.Duration) *fleet {
 	return &fleet{t: t, ttl: ttl, witness: nodes.Start(t, 1).Node(0), members: map[string]*process{}}
 }
@@ -185,8 +193,10 @@ func (f *fleet) progress() {
 	f.t.Helper()
 	for name := range f.members {
 		before := f.count(rounds + name)
-		require.Eventually(f.t, func() bool { return f.count(rounds+name) >= before+3 }, 3*eventually, 10*time.Millisecond,
-			"%s gets the lock no more", name)
+		if !assert.Eventually(f.t, func() bool { return f.count(rounds+name) >= before+3 }, 3*eventually, 10*time.Millisecond) {
+			f.t.Fatalf("%s has had the lock only %d more times; after SIGQUIT: %v",
+				name, f.count(rounds+name)-before, f.members[name].dump())
+		}
 	}
 	require.Zero(f.t, f.count(twice), "two processes were in the critical section at once")
 }
