@@ -107,7 +107,7 @@ func (n *cluster) holdElection(ctx context.Context) (slots.Member, error) {
 	}
 	n.dismissIdleVotersLocked()
 	owner, err := election.Result()
-	if refusal.Of(err) == refusal.Forbidden {
+	if refusal.Of(err) == refusal.Forbidden && election.Unheard() {
 		err = fmt.Errorf("%w without +cluster|nodes: %w", topology.ErrUncountable, err)
 	}
 	return owner, err

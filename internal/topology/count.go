@@ -83,13 +83,13 @@ func (c count) newest() (best Master, ok bool) {
 	return best, ok
 }
 
-// NoMasterError says why a poll has found no master.
+// NoMasterError says why a poll or an election has found no master.
 type NoMasterError struct {
 	// Permanent says that the Sentinels which refuse us for good are enough to prevent a result.
 	Permanent bool
 
 	text  string
-	cause error // why a Sentinel has not voted; nil if all have
+	cause error // why a witness has not voted; nil if all have
 }
 
 func (e *NoMasterError) Error() string {

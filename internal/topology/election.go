@@ -1,13 +1,13 @@
 package topology
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
@@ -28,8 +28,8 @@ type Election struct {
 
 	electorate map[string]slots.Member // by id: everybody whom a voter knows
 	votes      map[string]vote         // by the id of the voter
-	failures   []error
-	hopeless   error // see ErrUncountable
+	failure    error                   // of the first witness that has cast no vote
+	hopeless   error                   // see ErrUncountable
 }
 
 type vote struct {
@@ -93,7 +93,7 @@ func (c *Cluster) endpointOf(m slots.Member) string {
 // Fail notes that the server at an endpoint has not answered.
 func (e *Election) Fail(endpoint string, err error) {
 	delete(e.pending, endpoint)
-	e.failures = append(e.failures, fmt.Errorf("%s: %w", endpoint, err))
+	e.failure = cmp.Or(e.failure, fmt.Errorf("%s: %w", endpoint, err))
 }
 
 // Add takes the answer of the server at an endpoint.
@@ -104,7 +104,7 @@ func (e *Election) Add(endpoint string, r slots.Roster) {
 	}
 	switch {
 	case strings.Trim(r.Self, "0") == "":
-		e.Fail(endpoint, fmt.Errorf("%w: it shows no node id", ErrUncountable))
+		e.hopeless = fmt.Errorf("%w: %s shows no node id", ErrUncountable, endpoint)
 		return
 	case e.cluster.known() && !e.cluster.members.mostlyIn(known):
 		e.Fail(endpoint, errStranger)
@@ -148,8 +148,7 @@ func (e *Election) needed() int { return len(e.electorate)/2 + 1 }
 
 func (e *Election) wins(id string) bool { return len(e.supporters(id)) >= e.needed() }
 
-// Result ends the election, and returns the member that a majority names. Without any vote, the
-// error wraps those of the witnesses, so that the caller can tell a lasting cause.
+// Result ends the election, and returns the member that a majority names.
 func (e *Election) Result() (slots.Member, error) {
 	winner, votes := e.leader()
 	switch {
@@ -160,23 +159,21 @@ func (e *Election) Result() (slots.Member, error) {
 		owner := e.electorate[winner]
 		owner.Endpoint = e.cluster.endpointOf(owner)
 		return owner, nil
-	case len(e.votes) == 0 && len(e.pending) == 0:
-		return slots.Member{}, fmt.Errorf("no member tells who owns slot %d: %w", e.slot, errtext.Join(e.absences()))
 	}
-	text := fmt.Sprintf("%d of the cluster's %d members agree on the owner of slot %d, and %d must",
-		votes, max(len(e.electorate), len(e.cluster.members)), e.slot, e.needed())
-	if absences := e.absences(); len(absences) > 0 {
-		text += ": " + errtext.Join(absences).Error()
+	text := fmt.Sprintf("%d of the cluster's %d members agree on the owner of slot %d, and %d must", votes, len(e.electorate), e.slot, e.needed())
+	if len(e.votes) == 0 {
+		text = fmt.Sprintf("no member of the cluster tells who owns slot %d", e.slot)
 	}
-	return slots.Member{}, errors.New(text)
+	return slots.Member{}, &NoMasterError{text: text, cause: e.absence()}
 }
 
-// absences returns why the first few witnesses have cast no vote.
-func (e *Election) absences() []error {
-	const most = 3
-	all := slices.Clone(e.failures)
-	for _, endpoint := range slices.Sorted(maps.Keys(e.pending)) {
-		all = append(all, fmt.Errorf("%s: no reply", endpoint))
+// Unheard reports whether every witness has failed.
+func (e *Election) Unheard() bool { return len(e.votes)+len(e.pending) == 0 }
+
+// absence returns why a witness has cast no vote, or nil if all have.
+func (e *Election) absence() error {
+	if e.failure == nil && len(e.pending) > 0 {
+		return fmt.Errorf("%s: no reply", slices.Min(slices.Collect(maps.Keys(e.pending))))
 	}
-	return all[:min(len(all), most)]
+	return e.failure
 }

@@ -79,7 +79,7 @@ func TestTheRulesOfAnElection(t *testing.T) {
 		"members outside the map vote":   {"a b c", rosters{}.naming("a", "abef", all), "a", ""},
 		"a member has one vote":          {"ad be cf", twice, "", "3 of"},
 		"a listed address leads to one":  {"ad be cf", behindNAT, "a", ""},
-		"a member that has left has not": {"ad be cf", rosters{}.naming("a", "a", "a"), "", "no member tells"},
+		"a member that has left has not": {"ad be cf", rosters{}.naming("a", "a", "a"), "", "no member of the cluster tells"},
 		"nobody may own the slot":        {"ad be cf", rosters{}.naming("", all, all), "", "0 of"},
 	} {
 		t.Run(name, func(t *testing.T) {
