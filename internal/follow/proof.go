@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"math"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -11,7 +10,7 @@ import (
 const minProofPause, maxProofPause = 25 * time.Millisecond, 500 * time.Millisecond
 
 // never is the time of a proof that there has not been.
-const never = -math.MaxInt64 / 2
+const never = -1 << 62
 
 // proof is what the guards know of whether the address still leads to the server of the connection.
 type proof struct {
