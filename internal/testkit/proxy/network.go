@@ -19,15 +19,20 @@ var ErrNoAliases = errors.New("a network that can be cut needs all of 127.0.0.0/
 // loopback address of its own, by which the proxy in front of a server knows the caller. Its
 // methods may be called from any goroutine.
 type Network struct {
-	mu      sync.Mutex // guards servers
-	servers []*Party
+	mu    sync.Mutex // guards ports
+	ports []serverPort
+}
+
+// A serverPort is a proxy through which a party is reached.
+type serverPort struct {
+	owner *Party
+	front *Proxy
 }
 
 // A Party is a client or a server on a [Network].
 type Party struct {
 	network *Network
 	source  netip.Addr
-	front   *Proxy // nil for a client
 }
 
 // A route is the state of the way between a proxy and one caller. The zero value is healthy.
@@ -60,15 +65,26 @@ func (n *Network) Client() *Party { return &Party{network: n, source: nextSource
 // Server adds a party that others reach through the returned proxy. The caller leads that to the
 // server with [Proxy.Retarget], and has the server connect from [Party.Source].
 func (n *Network) Server() (*Party, *Proxy, error) {
-	front, err := Start("")
+	p := n.Client()
+	front, err := p.Listen("")
 	if err != nil {
 		return nil, nil, err
 	}
-	p := &Party{network: n, source: nextSource(), front: front}
+	return p, front, nil
+}
+
+// Listen gives the party another proxy, which leads to target. Later cuts apply to all of a party's
+// proxies, so a cluster member loses its bus together with its clients.
+func (p *Party) Listen(target string) (*Proxy, error) {
+	front, err := Start(target)
+	if err != nil {
+		return nil, err
+	}
+	n := p.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.servers = append(n.servers, p)
-	return p, front, nil
+	n.ports = append(n.ports, serverPort{p, front})
+	return front, nil
 }
 
 // Cut separates each of these parties from each of those, in addition to earlier cuts. What they
@@ -82,29 +98,31 @@ func (n *Network) Slow(these, those []*Party, by time.Duration) {
 
 // Heal ends all cuts and delays.
 func (n *Network) Heal() {
-	for _, s := range n.listServers() {
+	for _, s := range n.listPorts() {
 		s.front.changeRoutes(func(routes map[netip.Addr]route) { clear(routes) })
 	}
 }
 
 // Close ends all connections and goroutines.
 func (n *Network) Close() (err error) {
-	for _, s := range n.listServers() {
+	for _, s := range n.listPorts() {
 		err = errors.Join(err, s.front.Close())
 	}
 	return err
 }
 
-func (n *Network) listServers() []*Party {
+func (n *Network) listPorts() []serverPort {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Clone(n.servers)
+	return slices.Clone(n.ports)
 }
 
 func setRoutes(these, those []*Party, r route) {
 	set := func(from, to *Party) {
-		if to.front != nil {
-			to.front.changeRoutes(func(routes map[netip.Addr]route) { routes[from.source] = r })
+		for _, s := range to.network.listPorts() {
+			if s.owner == to {
+				s.front.changeRoutes(func(routes map[netip.Addr]route) { routes[from.source] = r })
+			}
 		}
 	}
 	for _, a := range these {
@@ -121,12 +139,12 @@ func (p *Party) Source() netip.Addr { return p.source }
 // Dial connects to a server of the network, and hangs while the way to it is cut. It refuses all
 // other addresses, so that a client cannot get around a cut.
 func (p *Party) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	servers := p.network.listServers()
-	i := slices.IndexFunc(servers, func(s *Party) bool { return s.front.Addr() == addr })
+	ports := p.network.listPorts()
+	i := slices.IndexFunc(ports, func(s serverPort) bool { return s.front.Addr() == addr })
 	if i < 0 {
 		return nil, fmt.Errorf("dial %s: no server of the test network has this address", addr)
 	}
-	servers[i].front.awaitRoute(ctx, p.source)
+	ports[i].front.awaitRoute(ctx, p.source)
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(p.source, 0))}
 	return dialer.DialContext(ctx, network, addr)
 }

@@ -1,9 +1,10 @@
 package servers
 
 import (
-	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
@@ -66,7 +67,7 @@ func (c *Cluster) Remove(replica *Server) error {
 		return err
 	}
 	// A member that still takes it for its master would refuse to forget it.
-	if err := Await("the cluster to agree", c.agrees); err != nil {
+	if err := c.AwaitAgreement(); err != nil {
 		return err
 	}
 	c.members = slices.DeleteFunc(c.members, func(s *Server) bool { return s == replica })
@@ -95,22 +96,28 @@ func (c *Cluster) startShard(replicas int) (_ *Group, err error) {
 }
 
 func (c *Cluster) startMember() (*Server, error) {
-	if c.lab.currentNetwork() != nil {
-		return nil, errors.New("the cluster bus cannot run on a network that can be cut")
-	}
 	bus, err := port.Reserve(host)
 	if err != nil {
 		return nil, err
 	}
-	s, err := c.lab.Server(append([]string{
-		"cluster-enabled yes", fmt.Sprint("cluster-port ", bus), "cluster-node-timeout 2000",
-		"cluster-allow-replica-migration no", "repl-ping-replica-period 1",
-	}, c.settings...)...)
+	s := new(Server)
+	if err := c.lab.join(s); err != nil {
+		return nil, err
+	}
+	announce, announcedBus, err := s.exposeBus(strconv.Itoa(bus))
 	if err != nil {
 		return nil, err
 	}
+	err = c.lab.run(s, slices.Concat(defaults, announce, []string{
+		"cluster-enabled yes", fmt.Sprint("cluster-port ", bus), "cluster-node-timeout 2000",
+		"cluster-allow-replica-migration no", "repl-ping-replica-period 1",
+	}, c.settings))
+	if err != nil {
+		return nil, err
+	}
+	ip, number, _ := net.SplitHostPort(s.Addr())
 	for _, other := range c.members {
-		if _, err := other.Do("CLUSTER", "MEET", host, s.port, bus); err != nil {
+		if _, err := other.Do("CLUSTER", "MEET", ip, number, announcedBus); err != nil {
 			return nil, err
 		}
 	}
@@ -141,8 +148,12 @@ func (c *Cluster) settle(shards ...*Group) error {
 			return err
 		}
 	}
-	return Await("the cluster to agree", c.agrees)
+	return c.AwaitAgreement()
 }
+
+// AwaitAgreement waits until each member is up, and knows as many masters and replicas as there
+// are. All must be running.
+func (c *Cluster) AwaitAgreement() error { return Await("the cluster to agree", c.agrees) }
 
 func (c *Cluster) agrees() (bool, error) {
 	for _, s := range c.members {

@@ -7,8 +7,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
-// Network returns a network that can be cut, and that ends with the Lab. Servers and Sentinels that
-// start afterwards are on it. The error is [proxy.ErrNoAliases] on systems that cannot have one.
+// Network returns a network that can be cut, and that ends with the Lab. Servers, Sentinels and
+// cluster members that start afterwards are on it. The error is [proxy.ErrNoAliases] on systems
+// that cannot have one.
 func (l *Lab) Network() (_ *proxy.Network, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -32,6 +33,25 @@ func (l *Lab) join(s *Server) (err error) {
 		s.party, s.front, err = network.Server()
 	}
 	return err
+}
+
+// exposeBus puts a proxy before the cluster bus of a server that has not started yet. It returns
+// the settings that announce both of its proxies, and the port at which others reach the bus.
+func (s *Server) exposeBus(bus string) (settings []string, announced string, err error) {
+	if s.party == nil {
+		return nil, bus, nil
+	}
+	front, err := s.party.Listen(net.JoinHostPort(host, bus))
+	if err != nil {
+		return nil, "", err
+	}
+	ip, number, _ := net.SplitHostPort(s.front.Addr())
+	_, announced, _ = net.SplitHostPort(front.Addr())
+	return []string{
+		"cluster-announce-ip " + ip,
+		"cluster-announce-port " + number,
+		"cluster-announce-bus-port " + announced,
+	}, announced, nil
 }
 
 // networkSettings make the server announce its proxy, so that nobody learns a way around the cuts.

@@ -30,3 +30,25 @@ func TestSentinelsReplaceAMasterThatIsCutOff(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, replicated)
 }
+
+func TestAClusterReplacesAMasterThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	lab := For(t)
+	network, err := lab.Network()
+	if errors.Is(err, proxy.ErrNoAliases) {
+		t.Skip(err)
+	}
+	require.NoError(t, err)
+	c, err := lab.Cluster(3, 0, "cluster-replica-validity-factor 0")
+	require.NoError(t, err)
+	master := c.Shards[0].Master
+	replica, err := c.AddReplica(master)
+	require.NoError(t, err)
+
+	majority := []*proxy.Party{replica.Party(), c.Shards[1].Master.Party(), c.Shards[2].Master.Party()}
+	network.Cut([]*proxy.Party{master.Party()}, majority)
+	requireRole(t, replica, "master")
+	requireRole(t, master, "master") // No news has reached it.
+	network.Heal()
+	requireRole(t, master, "slave")
+}

@@ -49,24 +49,32 @@ func (l *Lab) ServerFrom(file string) (*Server, error) {
 }
 
 func (l *Lab) start(settings []string, flags ...string) (*Server, error) {
-	dir, err := os.MkdirTemp("", "redlock-server-")
-	if err != nil {
+	s := &Server{flags: flags}
+	if err := l.join(s); err != nil {
 		return nil, err
 	}
-	s := &Server{dir: dir, flags: flags}
-	if err = l.join(s); err == nil {
-		err = port.On(host, func(number int) error {
-			s.port = number
-			return s.install(settings)
-		})
+	if err := l.run(s, settings); err != nil {
+		return nil, err
 	}
+	return s, nil
+}
+
+// run gives a server that has joined the Lab's network a directory and a port, and starts it.
+func (l *Lab) run(s *Server, settings []string) (err error) {
+	if s.dir, err = os.MkdirTemp("", "redlock-server-"); err != nil {
+		return err
+	}
+	err = port.On(host, func(number int) error {
+		s.port = number
+		return s.install(settings)
+	})
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+		return errors.Join(err, os.RemoveAll(s.dir))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.servers = append(l.servers, s)
-	return s, nil
+	return nil
 }
 
 // install writes the configuration file and launches the server.
