@@ -122,7 +122,7 @@ hour: check-go ## use locks in every way for an hour (LENGTH) while processes an
 ACCIDENTS ?= 500
 
 .PHONY: accidents
-accidents: check-go ## test real servers with ACCIDENTS (500) random accidents behind Sentinels, and others behind a name and in a cluster
+accidents: check-go ## test real servers with ACCIDENTS (500) random accidents behind Sentinels, and others behind a name and in clusters
 	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 10 $(TESTFLAGS)
 
 .PHONY: failover-table

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -25,10 +26,11 @@ import (
 const defaultAccidents, defaultRigs = 36, 6
 
 var (
-	accidents = flag.Int("accidents", defaultAccidents, "how many accidents happen behind Sentinels; half as many happen behind a name")
-	rigs      = flag.Int("rigs", defaultRigs, "how many groups with Sentinels run at once; half as many run behind a name")
+	accidents = flag.Int("accidents", defaultAccidents, "how many accidents happen behind Sentinels; half as many happen behind a name, and an eighth to guarded clusters")
+	rigs      = flag.Int("rigs", defaultRigs, "how many groups with Sentinels, or guarded clusters, run at once; half as many run behind a name")
 	seed      = flag.Uint64("seed", 0, "chooses the accidents and their delays; 0: any")
 	only      = flag.String("only", "", "a regular expression that the titles of the accidents must match")
+	unguarded = flag.Bool("unguarded", false, "turns the failover guard off, to show that the accidents then give two holders")
 )
 
 func TestTheGuardKeepsOneHolderThroughRandomAccidents(t *testing.T) {
@@ -47,6 +49,17 @@ func TestAClusterKeepsOneHolderThroughTheWorkOfOperators(t *testing.T) {
 	random := begin(t)
 	kinds := chosenKinds(t, accident.Cluster)
 	playAll(t, accident.Cluster, plan(random, kinds, len(kinds), len(kinds))) // a new rig for each
+}
+
+// Each accident gets a new cluster, because Redis delays an election that closely follows another,
+// and a delayed planned failover stops the writes for longer than a lock lives.
+func TestTheGuardKeepsOneHolderOnACluster(t *testing.T) {
+	random := begin(t)
+	if sentinelSetup(t) != accident.Network {
+		t.Skip("needs a network that can be cut")
+	}
+	kinds := chosenKinds(t, accident.GuardedCluster)
+	playAll(t, accident.GuardedCluster, planSingles(random, kinds, share(accident.GuardedCluster, *accidents)))
 }
 
 // begin skips a short run, and logs how to repeat a long one.
@@ -81,12 +94,33 @@ func chosenKinds(t *testing.T, setup accident.Setup) []accident.Accident {
 	return slices.DeleteFunc(accident.For(setup), func(a accident.Accident) bool { return !pattern.MatchString(a.Title) })
 }
 
-// share halves n for a name, behind which there are half as many kinds of accidents.
+// share halves n for a name, behind which there are half as many kinds of accidents. A guarded
+// cluster gets an eighth, since each of its accidents takes six new servers and long pauses.
 func share(setup accident.Setup, n int) int {
-	if setup == accident.Name {
+	switch setup {
+	case accident.Name:
 		return (n + 1) / 2
+	case accident.GuardedCluster:
+		return (n + 7) / 8
+	default:
+		return n
 	}
-	return n
+}
+
+// judge returns the first promise that the outcome of the round breaks.
+func (r round) judge(got accident.Outcome, ttl time.Duration) error {
+	harmless := !slices.ContainsFunc(r, func(s accident.Step) bool { return !s.KeepsLocks() })
+	switch {
+	case got.TwoHolders > 0:
+		return errors.New("two holders")
+	case got.StaleFences > 0:
+		return errors.New("a fencing number did not grow")
+	case harmless && !got.Kept:
+		return errors.New("a held lock was lost")
+	case got.Pause > ttl && !slices.ContainsFunc(r, accident.Step.MayPause): // A pause outlasts the TTL.
+		return errors.New("the guard paused")
+	}
+	return nil
 }
 
 type result struct {
@@ -98,9 +132,12 @@ type result struct {
 func playAll(t *testing.T, setup accident.Setup, shares [][]round) {
 	results := make([]result, len(shares))
 	var wg sync.WaitGroup
+	running := make(chan struct{}, *rigs)
 	for i, rounds := range shares {
+		running <- struct{}{}
 		// Rigs mostly wait, and t.Parallel would run only as many as there are cores.
 		wg.Go(func() {
+			defer func() { <-running }()
 			t.Run(fmt.Sprint("rig ", i, " behind ", setup), func(t *testing.T) { results[i].play(t, setup, rounds) })
 		})
 	}
@@ -122,17 +159,16 @@ func (r *result) play(t *testing.T, setup accident.Setup, rounds []round) {
 	for _, team := range teams {
 		libraries = append(libraries, team.open)
 	}
-	contest := accident.NewContest(rig, ttl, libraries...)
+	contest := accident.NewContest(rig, ttlFor(setup), libraries...)
 	contest.Retake = true
 	defer contest.Close()
 	for i, round := range rounds {
 		outcomes, err := contest.Play(t.Context(), round...)
 		for team, outcome := range outcomes {
-			got := outcome.Tally
-			if got.TwoHolders > 0 || got.StaleFences > 0 {
-				t.Errorf("round %d, team %q: %q: %+v", i, teams[team].name, round.titles(), got)
+			if fault := round.judge(outcome, ttlFor(setup)); fault != nil {
+				t.Errorf("round %d, team %q: %q: %v: %+v", i, teams[team].name, round.titles(), fault, outcome)
 			}
-			r.Add(got)
+			r.Add(outcome.Tally)
 		}
 		require.NoError(t, err, "round %d: %q", i, round.titles())
 		require.NoError(t, contest.Ready(t.Context()), "after round %d: %q", i, round.titles())

@@ -24,9 +24,7 @@ func (r round) titles() (titles []string) {
 // plan deals n accidents to the rigs. First each kind has a round to itself, so that even a short
 // run watches every kind. The other rounds have up to three, so that some strike during a pause.
 func plan(random *rand.Rand, kinds []accident.Accident, n, rigs int) [][]round {
-	step := func(kind int) accident.Step {
-		return accident.Step{Accident: kinds[kind], After: time.Duration(random.Int64N(int64(ttl / 2)))}
-	}
+	step := func(kind int) accident.Step { return delayed(random, kinds[kind]) }
 	var rounds []round
 	for _, kind := range random.Perm(len(kinds))[:min(n, len(kinds))] {
 		rounds = append(rounds, round{step(kind)})
@@ -43,6 +41,19 @@ func plan(random *rand.Rand, kinds []accident.Accident, n, rigs int) [][]round {
 		shares[i%rigs] = append(shares[i%rigs], r)
 	}
 	return shares
+}
+
+// planSingles gives each of n accidents a rig of its own. No kind repeats before all have happened.
+func planSingles(random *rand.Rand, kinds []accident.Accident, n int) (shares [][]round) {
+	order := random.Perm(len(kinds))
+	for i := 0; i < n && len(kinds) > 0; i++ {
+		shares = append(shares, []round{{delayed(random, kinds[order[i%len(kinds)]])}})
+	}
+	return shares
+}
+
+func delayed(random *rand.Rand, kind accident.Accident) accident.Step {
+	return accident.Step{Accident: kind, After: time.Duration(random.Int64N(int64(ttl / 2)))}
 }
 
 func TestTheDefaultRunWatchesEveryKind(t *testing.T) {

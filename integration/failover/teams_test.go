@@ -10,7 +10,23 @@ import (
 
 const ttl = 2 * time.Second
 
-var guard = redlock.WithFailoverGuard(ttl)
+// clusterTTL is that of a guarded cluster. It outlasts an election, so that a holder is still there
+// when the new master begins, and a busy machine does not cost a lock that must be kept.
+const clusterTTL = 8 * time.Second
+
+func ttlFor(setup accident.Setup) time.Duration {
+	if setup == accident.GuardedCluster {
+		return clusterTTL
+	}
+	return ttl
+}
+
+func guardFor(ttl time.Duration) redlock.Option {
+	if *unguarded {
+		return redlock.WithFailoverGuard(0)
+	}
+	return redlock.WithFailoverGuard(ttl)
+}
 
 // A team is one way to use the library.
 type team struct {
@@ -22,6 +38,14 @@ type team struct {
 func teamsFor(setup accident.Setup) []team {
 	if setup == accident.Cluster {
 		return []team{{"TryAcquire", accident.Redlock()}, {"Do", withDo()}, {"Do, the address of one member", accident.OneAddress(withDo())}}
+	}
+	guard := guardFor(ttlFor(setup))
+	if setup == accident.GuardedCluster {
+		return []team{
+			{"TryAcquire", accident.Redlock(guard)},
+			{"the holder reads", withReader(holder)},
+			{"Do, the address of one member", accident.OneAddress(withDo(guard))},
+		}
 	}
 	teams := []team{
 		{"TryAcquire", accident.Redlock(guard)},
@@ -44,12 +68,12 @@ func withReader(reader int) accident.Library {
 		if opened++; opened == reader {
 			return openReader(site, ttl)
 		}
-		return accident.Redlock(guard)(site, ttl)
+		return accident.Redlock(guardFor(ttl))(site, ttl)
 	}
 }
 
 func openReader(site accident.Site, ttl time.Duration) (*accident.Client, error) {
-	l, err := site.Locker(guard, redlock.WithTTL(ttl), redlock.WithAutoRenew(true))
+	l, err := site.Locker(guardFor(ttl), redlock.WithTTL(ttl), redlock.WithAutoRenew(true))
 	if err != nil {
 		return nil, err
 	}

@@ -22,10 +22,20 @@ type Accident struct {
 type aftermath int
 
 const (
-	settled aftermath = iota // There is nothing to heal.
-	divided                  // The holder's side may get no locks, but the rivals must.
-	blocked                  // The rivals may get no locks.
+	settled   aftermath = iota // There is nothing to heal.
+	intact                     // There is nothing to heal, and held locks must be kept.
+	unnoticed                  // Held locks must be kept, and the guard must not even pause.
+	divided                    // The holder's side may get no locks, but the rivals must.
+	blocked                    // The rivals may get no locks.
 )
+
+func (a aftermath) needsHealing() bool { return a == divided || a == blocked }
+
+// KeepsLocks reports whether a lock that is held must survive the accident.
+func (a Accident) KeepsLocks() bool { return a.aftermath == intact || a.aftermath == unnoticed }
+
+// MayPause reports whether the guard may pause after the accident.
+func (a Accident) MayPause() bool { return a.aftermath != unnoticed }
 
 // For returns all accidents through which this library keeps one holder in a setup: with the
 // failover guard, or without it in the setup [Cluster].
@@ -37,6 +47,8 @@ func For(setup Setup) []Accident {
 		return slices.Concat(Covered(), sentinelOperations(), partitions())
 	case Cluster:
 		return clusterOperations()
+	case GuardedCluster:
+		return slices.Concat(shardFailures(), shardPartitions(), harmlessToAShard())
 	default:
 		return slices.Concat(Covered(), sentinelOperations())
 	}

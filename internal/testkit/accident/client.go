@@ -2,6 +2,7 @@ package accident
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -15,22 +16,32 @@ type Site struct {
 	Addrs []string
 	Dial  pool.DialFunc // nil unless the network can be cut
 
+	// Only the setup GuardedCluster has these.
+	KeyPrefix string
+	Source    netip.Addr // A client in another process must connect from here for cuts to apply to it.
+
 	nearest int // indexes Addrs
 }
 
-// Locker returns a Locker for the site.
-func (s Site) Locker(opts ...redlock.Option) (*redlock.Locker, error) {
+// URL returns the site as one node of a Locker.
+func (s Site) URL() string {
 	addr := strings.Join(s.Addrs, ",")
 	switch {
 	case s.Setup == Sentinels:
 		addr = "redis+sentinel://" + addr + "/" + MasterName
-	case s.Setup == Cluster && len(s.Addrs) > 1: // A single member is given as any other server is.
+	case s.Setup.isCluster() && len(s.Addrs) > 1: // A single member is given as any other server is.
 		addr = "redis+cluster://" + addr
 	}
+	return addr
+}
+
+// Locker returns a Locker for the site.
+func (s Site) Locker(opts ...redlock.Option) (*redlock.Locker, error) {
+	opts = append([]redlock.Option{redlock.WithKeyPrefix(s.KeyPrefix)}, opts...)
 	if s.Dial != nil {
 		opts = append([]redlock.Option{redlock.WithDialer(s.Dial)}, opts...)
 	}
-	return redlock.New([]string{addr}, opts...)
+	return redlock.New([]string{s.URL()}, opts...)
 }
 
 // A Library opens a Client whose locks have the given TTL and are renewed until they are released.

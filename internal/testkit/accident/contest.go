@@ -30,6 +30,7 @@ type team struct {
 	holder, runner *Client // they live through all rounds
 	sleeper        *Client // only in a cluster; it is idle during accidents, so no redirect warns it
 	kept, busy     judge   // the lock that the holder keeps, and one that its rivals pass around
+	first          *Hold   // the holder's grant from before the accidents
 	pause          time.Duration
 }
 
@@ -43,6 +44,7 @@ type Step struct {
 type Outcome struct {
 	Tally
 	Pause time.Duration // from the end of the last accident until a new client got a free lock
+	Kept  bool          // The holder still had its first grant when the round ended.
 }
 
 // NewContest returns a Contest, which must be closed.
@@ -80,7 +82,7 @@ func (c *Contest) Ready(ctx context.Context) error {
 	}
 	c.each(func(t *team) error { return ready(&t.holder, holderView, t) })
 	c.each(func(t *team) error { return ready(&t.runner, rivalView, t) })
-	if c.rig.setup == Cluster {
+	if c.rig.setup.isCluster() {
 		c.each(func(t *team) error { return ready(&t.sleeper, rivalView, t) })
 	}
 	return c.rig.err
@@ -102,7 +104,7 @@ func (c *Contest) Play(ctx context.Context, steps ...Step) ([]Outcome, error) {
 		sleep(ctx, step.After)
 		step.strike(c.rig)
 		if i == len(steps)-1 {
-			if step.aftermath != settled {
+			if step.aftermath.needsHealing() {
 				c.each(func(t *team) error { return c.endure(ctx, t, &clients, step.aftermath) })
 				c.rig.heal()
 			}
@@ -110,11 +112,14 @@ func (c *Contest) Play(ctx context.Context, steps ...Step) ([]Outcome, error) {
 		}
 		c.rig.repair()
 	}
-	stop()
-	clients.Wait()
 	outcomes := make([]Outcome, len(c.teams))
 	for i, t := range c.teams {
-		outcomes[i] = Outcome{t.kept.collect(), t.pause}
+		outcomes[i] = Outcome{Pause: t.pause, Kept: t.first != nil && t.first.Held()}
+	}
+	stop()
+	clients.Wait()
+	for i, t := range c.teams {
+		outcomes[i].Add(t.kept.collect())
 		outcomes[i].Add(t.busy.collect())
 	}
 	return outcomes, c.rig.err
@@ -126,6 +131,7 @@ func (c *Contest) begin(ctx context.Context, t *team, clients *sync.WaitGroup) e
 	if err != nil {
 		return fmt.Errorf("the holder: %w", err)
 	}
+	t.first = h
 	t.kept.see(h)
 	clients.Go(func() { c.keep(ctx, t, h) })
 	clients.Go(func() { t.compete(ctx, t.runner) })
@@ -168,6 +174,9 @@ func (c *Contest) endure(ctx context.Context, t *team, clients *sync.WaitGroup, 
 		if err := awaitFreeLock(ctx, newcomers[rivalView]); err != nil {
 			return fmt.Errorf("a new client, before the partition has healed: %w", err)
 		}
+	}
+	if t.sleeper != nil { // It still takes the old master for the owner, and the pause is over.
+		clients.Go(func() { t.compete(ctx, t.sleeper) })
 	}
 	sleep(ctx, max(time.Until(end), time.Second))
 	return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
@@ -18,7 +19,12 @@ const (
 	Sentinels Setup = "three Sentinels"
 	Network   Setup = "three Sentinels, with partitions" // Its clients see the setup Sentinels.
 	Cluster   Setup = "a cluster"
+
+	// GuardedCluster has partitions, and a key prefix that puts all locks into one slot.
+	GuardedCluster Setup = "a guarded cluster"
 )
+
+func (s Setup) isCluster() bool { return s == Cluster || s == GuardedCluster }
 
 // A Rig is a master and its replica. It keeps its first error, after which its steps do nothing.
 type Rig struct {
@@ -34,6 +40,7 @@ type Rig struct {
 	clients   [views]*proxy.Party
 	cluster   *servers.Cluster
 	seeds     []*servers.Server // the members that the cluster's URL lists
+	others    [2]shard          // the shards of a guarded cluster that do not have the locks
 }
 
 // A view is a place from which clients see the servers.
@@ -45,20 +52,23 @@ const (
 	views
 )
 
-// NewRig starts the servers of a Rig in lab. For the setup [Network], the error may be
-// [proxy.ErrNoAliases].
+// NewRig starts the servers of a Rig in lab. For the setups [Network] and [GuardedCluster], the
+// error may be [proxy.ErrNoAliases].
 func NewRig(lab *servers.Lab, setup Setup) (_ *Rig, err error) {
 	r := &Rig{setup: setup, lab: lab}
 	if setup == Cluster {
 		return r, r.startCluster()
 	}
-	if setup == Network {
+	if setup == Network || setup == GuardedCluster {
 		if r.network, err = lab.Network(); err != nil {
 			return nil, err
 		}
 		for v := range views {
 			r.clients[v] = r.network.Client()
 		}
+	}
+	if setup == GuardedCluster {
+		return r, r.startGuardedCluster()
 	}
 	g, err := lab.Group(MasterName, 1, 0)
 	if err != nil {
@@ -92,6 +102,8 @@ func (r *Rig) site(v view) Site {
 		return Site{Setup: Name, Addrs: []string{r.names[v].Addr()}}
 	case Cluster:
 		return Site{Setup: Cluster, Addrs: servers.Addrs(r.seeds), nearest: 1 + int(v)} // The first may be removed.
+	case GuardedCluster:
+		return r.guardedSite(v)
 	default:
 		site := Site{Setup: Sentinels, Addrs: servers.Addrs(r.sentinels), nearest: int(v)}
 		if r.network != nil {
@@ -100,6 +112,24 @@ func (r *Rig) site(v view) Site {
 		return site
 	}
 }
+
+// Suffer lets an accident happen without a [Contest], and repairs the Rig. A lag or a partition
+// lasts for the given time.
+func (r *Rig) Suffer(a Accident, lasting time.Duration) error {
+	a.prepare(r)
+	if !a.aftermath.needsHealing() {
+		time.Sleep(lasting)
+	}
+	a.strike(r)
+	if a.aftermath.needsHealing() {
+		time.Sleep(lasting)
+	}
+	r.repair()
+	return r.err
+}
+
+// Sites returns one Site for each side of a partition.
+func (r *Rig) Sites() []Site { return []Site{r.site(holderView), r.site(rivalView)} }
 
 func (r *Rig) step(f func() error) {
 	if r.err == nil {
@@ -185,6 +215,9 @@ func (r *Rig) heal() {
 	for _, p := range r.names {
 		p.Retarget(r.master.Addr())
 	}
+	if r.setup == GuardedCluster {
+		r.awaitOwner()
+	}
 	r.awaitNews()
 }
 
@@ -192,6 +225,10 @@ func (r *Rig) heal() {
 func (r *Rig) repair() {
 	if r.setup == Cluster {
 		return // A stranger must stay, to show whether a client still goes there.
+	}
+	if r.setup == GuardedCluster {
+		r.repairCluster()
+		return
 	}
 	if !r.replica.Alive() {
 		r.step(r.replica.Restart)
