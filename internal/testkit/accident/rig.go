@@ -216,7 +216,7 @@ func (r *Rig) heal() {
 		p.Retarget(r.master.Addr())
 	}
 	if r.setup == GuardedCluster {
-		r.awaitOwner()
+		r.awaitOwner(lockSlot, r.master)
 	}
 	r.awaitNews()
 }

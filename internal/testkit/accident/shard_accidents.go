@@ -1,8 +1,6 @@
 package accident
 
-import (
-	"github.com/redquorum/go-redlock/internal/testkit/servers"
-)
+import "github.com/redquorum/go-redlock/internal/testkit/servers"
 
 // shardFailures returns the accidents in which the locks' shard of a guarded cluster loses data.
 func shardFailures() []Accident {
@@ -88,7 +86,10 @@ func moveOtherSlots(r *Rig) {
 		for slot := lockSlot + 1; slot <= lockSlot+count; slot++ {
 			r.step(func() error { return servers.MoveSlot(slot, from, to, 0) })
 		}
-		r.await("the epochs to settle", r.epochsSettled)
+		// A replica that took over before it heard of a slot would leave that slot to its old master.
+		for slot := lockSlot + 1; slot <= lockSlot+count; slot++ {
+			r.awaitOwner(slot, to)
+		}
 	}
 	home, away := r.master, r.others[0].master
 	if first := r.seeds[:2]; home != first[0] && home != first[1] { // The locks' slot has moved.

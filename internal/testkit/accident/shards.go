@@ -101,26 +101,27 @@ func (r *Rig) replaceMaster() {
 // moveLockSlot moves the locks to another shard. It first waits until the last change of owner is
 // known, since the target must outbid that owner's epoch.
 func (r *Rig) moveLockSlot() {
-	r.awaitOwner()
+	r.awaitOwner(lockSlot, r.master)
 	to := r.others[0]
 	r.step(func() error { return servers.MoveSlot(lockSlot, r.master, to.master, time.Second) })
 	r.others[0] = shard{r.master, r.replica}
 	r.master, r.replica = to.master, to.replica
 }
 
-// awaitOwner waits until the master serves the locks' slot, and all live members redirect to it.
-func (r *Rig) awaitOwner() {
-	r.do(r.master, "EXISTS", keyPrefix)
-	for _, s := range r.membersBut(r.master) {
+// awaitOwner waits until the owner serves the slot, and all live members redirect to it.
+func (r *Rig) awaitOwner(slot int, owner *servers.Server) {
+	key := slots.Tag(slot)
+	r.do(owner, "EXISTS", key)
+	for _, s := range r.membersBut(owner) {
 		r.await("a member to hear of the slot's owner", func() (bool, error) {
-			_, err := s.Do("EXISTS", keyPrefix)
+			_, err := s.Do("EXISTS", key)
 			var reply redis.Error
 			if errors.As(err, &reply) {
-				if to, _ := slots.ParseRedirect(string(reply), s.Addr()); to == r.master.Addr() {
+				if to, _ := slots.ParseRedirect(string(reply), s.Addr()); to == owner.Addr() {
 					return true, nil
 				}
 			}
-			return false, errors.Join(fmt.Errorf("%s does not redirect to %s", s.Addr(), r.master.Addr()), err)
+			return false, errors.Join(fmt.Errorf("%s does not redirect to %s", s.Addr(), owner.Addr()), err)
 		})
 	}
 }
@@ -135,9 +136,28 @@ func (r *Rig) repairCluster() {
 	}
 	r.setNodeTimeout(timeoutUsual, r.seeds...)
 	r.heal()
+	r.rejoin()
 	r.step(r.cluster.AwaitAgreement)
 	r.await("the epochs to settle", r.epochsSettled)
 	r.catchUp()
+}
+
+// rejoin makes old masters follow their successors. One that has lost its slots to two different
+// members can otherwise remain a master without slots.
+func (r *Rig) rejoin() {
+	for _, s := range append(r.others[:], shard{r.master, r.replica}) {
+		r.await("an old master to become a replica", func() (bool, error) {
+			fields, err := s.replica.Info()
+			if err != nil || fields["role"] != "master" {
+				return err == nil, err
+			}
+			id, err := redis.String(s.master.Do("CLUSTER", "MYID"))
+			if err == nil {
+				_, err = s.replica.Do("CLUSTER", "REPLICATE", id)
+			}
+			return false, err
+		})
+	}
 }
 
 // epochsSettled reports whether all members know the highest epoch, and no two masters share one.
