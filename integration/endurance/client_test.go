@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/netip"
 	"os"
 	"os/signal"
 	"runtime"
@@ -27,7 +29,8 @@ type client struct {
 	Name    string
 	Nodes   []string
 	Witness string
-	Prefix  string // of the keys; clients with different ones do not exclude each other
+	Prefix  string     // of the keys; clients with different ones do not exclude each other
+	Source  netip.Addr // If it is valid, the client connects to the nodes from this address.
 
 	RestartGuard, FailoverGuard time.Duration
 }
@@ -56,9 +59,16 @@ func playClient(text string) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
 	fmt.Println("ready")
-	locker, err := redlock.New(c.Nodes, redlock.WithTTL(ttl), redlock.WithFencing(true),
+	opts := []redlock.Option{
+		redlock.WithTTL(ttl), redlock.WithFencing(true),
 		redlock.WithRestartGuard(c.RestartGuard), redlock.WithFailoverGuard(c.FailoverGuard),
-		redlock.WithNodeTimeout(250*time.Millisecond), redlock.WithOutageTolerance(time.Minute), redlock.WithOwner(c.Name), redlock.WithKeyPrefix(c.Prefix))
+		redlock.WithNodeTimeout(250 * time.Millisecond), redlock.WithOutageTolerance(time.Minute), redlock.WithOwner(c.Name), redlock.WithKeyPrefix(c.Prefix),
+	}
+	if c.Source.IsValid() {
+		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.Source, 0))}
+		opts = append(opts, redlock.WithDialer(dialer.DialContext))
+	}
+	locker, err := redlock.New(c.Nodes, opts...)
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,9 @@ func TestAnHourOfEverything(t *testing.T) {
 		t.Skip("for make test-all and make hour")
 	}
 	var setups sync.WaitGroup // not t.Parallel, which would run only as many at once as there are cores
-	for name, start := range map[string]func(*testing.T) setup{"five nodes": independentNodes, "Sentinels": sentinelGroup, "cluster": redisCluster} {
+	for name, start := range map[string]func(*testing.T) setup{
+		"five nodes": independentNodes, "Sentinels": sentinelGroup, "cluster": redisCluster, "guarded cluster": guardedCluster,
+	} {
 		setups.Go(func() { t.Run(name, func(t *testing.T) { endure(t, start(t)) }) })
 	}
 	setups.Wait()
@@ -109,6 +111,9 @@ func endure(t *testing.T, s setup) {
 	require.NoError(t, err)
 	start := func(i int) *process {
 		s.client.Name, s.client.Witness = fmt.Sprint("client ", i), judge.Addr()
+		if len(s.sources) > 0 {
+			s.client.Source = s.sources[i%len(s.sources)]
+		}
 		return startClient(t, s.client)
 	}
 	clients := make([]*process, processes)

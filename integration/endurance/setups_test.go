@@ -7,15 +7,19 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/accident"
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -25,6 +29,7 @@ type setup struct {
 	processes int
 	faults    []func() error // run side by side, each again and again
 	servers   []server
+	sources   []netip.Addr // If the network can be cut, the processes take turns to connect from these.
 }
 
 type server interface {
@@ -179,20 +184,40 @@ func switchMaster(shard *servers.Group) error {
 func moveSlot(slot int, source, target *servers.Group) error {
 	from, _, errFrom := roles(source)
 	to, _, errTo := roles(target)
-	fromID, errFromID := redis.String(from.Do("CLUSTER", "MYID"))
-	toID, errToID := redis.String(to.Do("CLUSTER", "MYID"))
-	setSlot := func(s server, state, id string) error {
-		return do(s, "CLUSTER", "SETSLOT", slot, state, id)
+	if err := errors.Join(errFrom, errTo); err != nil {
+		return err
 	}
-	err := errors.Join(errFrom, errTo, errFromID, errToID, setSlot(to, "IMPORTING", fromID), setSlot(from, "MIGRATING", toID))
-	host, port, _ := net.SplitHostPort(to.Addr())
-	for pause := rand.N(2 * ttl); err == nil; pause = 0 {
-		var keys []string
-		if keys, err = redis.Strings(from.Do("CLUSTER", "GETKEYSINSLOT", slot, 100)); len(keys) == 0 {
-			break
-		}
-		err = do(from, "MIGRATE", host, port, keys[rand.N(len(keys))], 0, 10_000, "REPLACE")
-		time.Sleep(pause)
+	return servers.MoveSlot(slot, from, to, rand.N(2*ttl))
+}
+
+// guardedCluster suffers the accidents of make accidents in random order, with half of its
+// processes on each side of a partition.
+func guardedCluster(t *testing.T) setup {
+	t.Helper()
+	rig, err := accident.NewRig(servers.For(t), accident.GuardedCluster)
+	if errors.Is(err, proxy.ErrNoAliases) && os.Getenv("CI") != "true" {
+		t.Skip(err)
 	}
-	return errors.Join(err, setSlot(to, "NODE", toID), setSlot(from, "NODE", toID))
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, rig.Close()) })
+	sites := rig.Sites()
+	s := setup{
+		client:    client{Nodes: []string{sites[0].URL()}, Prefix: sites[0].KeyPrefix, FailoverGuard: ttl},
+		processes: 4,
+		sources:   []netip.Addr{sites[0].Source, sites[1].Source},
+	}
+	for _, member := range rig.Members() {
+		s.servers = append(s.servers, member)
+	}
+	kinds := accident.For(accident.GuardedCluster)
+	rand.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+	played := 0
+	s.faults = append(s.faults, func() error {
+		time.Sleep(min(*length*5/6, 15*ttl)) // Locks must be used between the pauses of the guard.
+		kind := kinds[played%len(kinds)]
+		played++
+		t.Log(kind.Title)
+		return rig.Suffer(kind, 4*ttl) // This outlasts a pause, so both sides could grant locks.
+	})
+	return s
 }
