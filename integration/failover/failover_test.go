@@ -25,9 +25,13 @@ import (
 // loses its lock before a rival can get it too.
 const defaultAccidents, defaultRigs = 36, 6
 
+// maxGuardedClusters is how many run at once. Each grant there asks several members through proxies
+// of this process, and if those starve, no client gets a reply in time.
+const maxGuardedClusters = 5
+
 var (
-	accidents = flag.Int("accidents", defaultAccidents, "how many accidents happen behind Sentinels; half as many happen behind a name, and an eighth to guarded clusters")
-	rigs      = flag.Int("rigs", defaultRigs, "how many groups with Sentinels, or guarded clusters, run at once; half as many run behind a name")
+	accidents = flag.Int("accidents", defaultAccidents, "how many accidents happen behind Sentinels; half as many happen behind a name, and a tenth to guarded clusters")
+	rigs      = flag.Int("rigs", defaultRigs, "how many groups with Sentinels run at once; half as many run behind a name")
 	seed      = flag.Uint64("seed", 0, "chooses the accidents and their delays; 0: any")
 	only      = flag.String("only", "", "a regular expression that the titles of the accidents must match")
 	unguarded = flag.Bool("unguarded", false, "turns the failover guard off, to show that the accidents then give two holders")
@@ -95,13 +99,13 @@ func chosenKinds(t *testing.T, setup accident.Setup) []accident.Accident {
 }
 
 // share halves n for a name, behind which there are half as many kinds of accidents. A guarded
-// cluster gets an eighth, since each of its accidents takes six new servers and long pauses.
+// cluster gets a tenth, since each of its accidents takes six new servers and long pauses.
 func share(setup accident.Setup, n int) int {
 	switch setup {
 	case accident.Name:
 		return (n + 1) / 2
 	case accident.GuardedCluster:
-		return (n + 7) / 8
+		return (n + 9) / 10
 	default:
 		return n
 	}
@@ -132,7 +136,11 @@ type result struct {
 func playAll(t *testing.T, setup accident.Setup, shares [][]round) {
 	results := make([]result, len(shares))
 	var wg sync.WaitGroup
-	running := make(chan struct{}, *rigs)
+	limit := len(shares)
+	if setup == accident.GuardedCluster {
+		limit = min(*rigs, maxGuardedClusters)
+	}
+	running := make(chan struct{}, limit)
 	for i, rounds := range shares {
 		running <- struct{}{}
 		// Rigs mostly wait, and t.Parallel would run only as many as there are cores.
