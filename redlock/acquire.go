@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -14,22 +13,22 @@ import (
 )
 
 // attemptWithToken draws a token and tries once to get the lock, by the algorithm in doc.go. A
-// failed attempt returns its Lock and an error, or only an error if it had no token.
-func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, error) {
+// failed attempt returns its Lock and a miss, or only a miss if it had no token.
+func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss) {
 	drawn, err := l.drawToken(t)
 	if err != nil {
-		return nil, err
+		return nil, &miss{abort: err}
 	}
 	k := l.newLock(t, drawn)
 	k.ask(ctx, "acquire", k.lease.Acquire)
-	err = k.conclude(ctx, k.whyNotAcquired)
+	m := k.conclude(ctx, k.whyNotAcquired)
 	if len(l.config.Observers) > 0 {
 		k.mu.Lock()
-		e := Attempted{Names: k.names, Shared: k.config.Shared, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: err}
+		e := Attempted{Names: k.names, Shared: k.config.Shared, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: m.err()}
 		k.mu.Unlock()
 		l.notify(k.caller, e) //nolint:contextcheck // ctx also ends with WithMaxWait
 	}
-	return k, err
+	return k, m
 }
 
 // drawToken returns the token of an attempt: a new one, or what an adapter wants.
@@ -83,7 +82,7 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 
 // conclude decides whether the caller gets the lock, and returns why not. Then the attempt is cleaned
 // up, without waiting for the nodes. If it was to resume a lock, the keys stay.
-func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.Phase) (detail string, outcome error)) error {
+func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.Phase) (detail string, outcome error)) *miss {
 	k.mu.Lock()
 	now := k.readLocked()
 	phase := k.lease.Phase
@@ -105,15 +104,16 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 		r = k.attempt
 		detail, outcome = whyNot(ctx, phase)
 	}
-	e := r.failure()
-	switch e.Ended = lockctx.Ended(ctx); {
-	case e.Ended != nil:
+	m := r.failure()
+	m.took = k.locker.now() - k.attempt.began
+	switch m.Ended = lockctx.Ended(ctx); {
+	case m.Ended != nil:
 	case k.locker.isClosed(): // the votes so far prove nothing
-		e.Outcome = ErrClosed
+		m.Outcome = ErrClosed
 	default:
-		e.Outcome, e.Detail = outcome, detail
+		m.Outcome, m.Detail = outcome, detail
 	}
-	return e
+	return m
 }
 
 // restTimeout is how long an attempt waits for pending replies after nodes have failed. These replies
@@ -137,37 +137,6 @@ func (k *Lock) whyNotAcquired(ctx context.Context, phase lease.Phase) (detail st
 		return "too little of the TTL was left before a quorum replied", ErrNoQuorum
 	}
 	return "", ErrTaken
-}
-
-// describeHolders adds what refusals say of the holders. pending is the number of missing votes.
-func (e *QuorumError) describeHolders(refusals []scripts.Acquired, pending int) {
-	if len(refusals) == 0 {
-		return
-	}
-	for _, refusal := range refusals {
-		e.Readers, e.WriterWaits = e.Readers || refusal.Shared, e.WriterWaits || refusal.Barred
-		for _, name := range refusal.Held {
-			e.Held = append(e.Held, e.Names[name])
-		}
-	}
-	slices.Sort(e.Held)
-	for i := range e.Held { // sorted: so many equal neighbours leave no quorum free
-		if most := i + len(e.Nodes) - e.Quorum; most < len(e.Held) && e.Held[i] == e.Held[most] {
-			e.busy = append(e.busy, e.Held[i])
-		}
-	}
-	e.Held, e.busy = slices.Compact(e.Held), slices.Compact(e.busy)
-	// The TTL is that of the last key that must end before a quorum is free, if all pending nodes grant.
-	slices.SortFunc(refusals, func(a, b scripts.Acquired) int { return cmp.Compare(a.Wait, b.Wait) })
-	end := max(1, e.Quorum-e.Granted-pending)
-	last := refusals[min(end, len(refusals))-1]
-	e.TTL, e.foreignHolder = last.Wait, last.Foreign
-	if e.busy == nil {
-		e.busy = []string{e.Names[last.Held[0]]}
-	}
-	if token.CheckOwner(last.Owner) == nil { // other clients can write what looks like a token
-		e.Owner = last.Owner
-	}
 }
 
 // Resume takes over a lock from another process, which passes on the names and the [Lock.Token].
@@ -201,7 +170,7 @@ func (l *Locker) Resume(ctx context.Context, names []string, token string, opts 
 	}
 	k := l.newLock(t, token)
 	k.ask(ctx, "renew", k.lease.Resume)
-	return l.handOut(k, t, k.conclude(ctx, k.whyNotResumed))
+	return l.handOut(k, t, k.conclude(ctx, k.whyNotResumed).err())
 }
 
 // whyNotResumed returns why a lock was not taken over. A node may have a stray key of another client, so the lock is

@@ -3,15 +3,12 @@ package redlock
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/errtext"
-	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/pool"
 )
 
 // The outcomes that callers branch on, with errors.Is.
@@ -80,12 +77,6 @@ type QuorumError struct {
 	Outcome error  // one of the sentinels above, usually of the last complete attempt; nil if nothing is known
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
-
-	busy          []string      // names to queue for: each keeps a quorum from being free, unless only all of Held do
-	pauseEnd      time.Duration // on the clock of the Locker
-	fatal         bool          // so many nodes fail for good that trying again is pointless
-	slotMoves     bool          // a quorum could vote if a cluster were not moving the slot
-	foreignHolder bool          // the holder whose TTL that is uses another library, which notifies nobody of a release
 }
 
 // Error returns one line.
@@ -166,53 +157,6 @@ func quoted(names []string) string {
 	}
 	return strings.Join(texts, ", ")
 }
-
-// failure describes a request that did not go well. The caller sets the outcome.
-func (r *request) failure() *QuorumError {
-	r.lock.mu.Lock()
-	defer r.lock.mu.Unlock()
-	return r.failureLocked(nil)
-}
-
-func (r *request) failureLocked(outcome error) *QuorumError {
-	t := r.tallyLocked()
-	e := &QuorumError{
-		Op:      r.op,
-		Names:   slices.Clone(r.lock.names), // callers may change them
-		Quorum:  t.Quorum(),
-		Granted: t.Granted,
-		Refused: t.Refused,
-		Nodes:   r.votesLocked(),
-		Outcome: outcome,
-	}
-	permanent, moving := 0, 0
-	for _, n := range e.Nodes {
-		if n.Vote == VoteFailed || n.Vote == VoteUnknown {
-			e.Failed++
-		}
-		if pool.Permanent(n.Err) {
-			permanent++
-		}
-		if refusal.Of(n.Err).SlotIsMoving() {
-			moving++
-		}
-	}
-	e.fatal = permanent > t.Nodes-t.Quorum()
-	e.slotMoves = moving > 0 && e.Failed-moving <= t.Nodes-t.Quorum()
-	e.describePause(r.lock.now)
-	e.describeHolders(r.refusals, t.Outstanding())
-	return e
-}
-
-// clone returns a copy for another caller, who may change it.
-func (e *QuorumError) clone() *QuorumError {
-	c := *e
-	c.Names, c.Held, c.Nodes = slices.Clone(e.Names), slices.Clone(e.Held), slices.Clone(e.Nodes)
-	return &c
-}
-
-// is reports whether this is the outcome. (errors.Is also looks at the errors of the nodes, which may be anything.)
-func (e *QuorumError) is(outcome error) bool { return e.Outcome == outcome } //nolint:errorlint // see above
 
 // lossError says why a lock ended before it was released.
 type lossError struct {

@@ -38,12 +38,12 @@ func (i internals) Discard(name, token string, ttl time.Duration, rules config.C
 
 var _ node.Permits[*Lock, LockOption] = internals{}
 
-func (i internals) AcquirePermit(ctx context.Context, name string, permits int, opts ...LockOption) (*Lock, func(), error) {
+func (i internals) AcquirePermit(ctx context.Context, name string, permits int, opts ...LockOption) (*Lock, error) {
 	if name == "" {
-		return nil, nil, config.Errorf("empty name")
+		return nil, config.Errorf("empty name")
 	}
 	if permits < 1 || permits > node.PermitLimit {
-		return nil, nil, config.Errorf("%d permits: not between 1 and %d", permits, node.PermitLimit)
+		return nil, config.Errorf("%d permits: not between 1 and %d", permits, node.PermitLimit)
 	}
 	return i.locker.acquirePermit(ctx, name, permits, opts)
 }

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"sync"
@@ -23,6 +24,8 @@ type localKey struct {
 	outageTolerance time.Duration
 	delay           int // the number of bits of the longest retry delay
 	shared          bool
+	permits         bool // keys is that of a semaphore
+	rounds          bool // and its callers wait for a limited number of rounds
 }
 
 func (t *target) localKey() localKey {
@@ -43,7 +46,11 @@ type localQueue struct {
 	// admitted is closed when the head has won a shared lock, and ends the queue. It is nil for writers.
 	admitted chan struct{}
 
-	last atomic.Pointer[QuorumError] // the error for callers who give up; written by the head
+	// place is where the callers of a semaphore wait at the nodes. Heads use it, and whoever leaves
+	// last ends it. It is nil for locks.
+	place *permitPlace
+
+	last atomic.Pointer[miss] // for callers who give up; written by the head
 
 	// takenAt is the clock reading when a head last got the lock or found it taken, or 0.
 	takenAt atomic.Int64
@@ -51,6 +58,39 @@ type localQueue struct {
 	// asking is the clock reading since which heads have waited for the outcome of an attempt, or 0.
 	// It outlasts a head that gives up, so that the next one knows how long the nodes have hung.
 	asking atomic.Int64
+}
+
+// note records what the head has met, for the callers behind it.
+func (l *localQueue) note(m *miss, now time.Duration) {
+	switch {
+	case !m.isOutage():
+		l.outage = 0
+	case l.outage == 0:
+		l.outage = max(now, 1)
+	}
+	if m.is(ErrTaken) {
+		l.takenAt.Store(int64(max(now, 1)))
+	}
+	l.asking.Store(0)
+	l.last.Store(m)
+}
+
+// noteWin records that the head has got a lock.
+func (l *localQueue) noteWin() {
+	l.outage = 0
+	l.asking.Store(0)
+}
+
+// learnFrom copies what the heads of another local queue have met.
+func (l *localQueue) learnFrom(other *localQueue) {
+	l.last.Store(cmp.Or(other.last.Load(), l.last.Load()))
+	l.takenAt.Store(max(other.takenAt.Load(), l.takenAt.Load()))
+	l.asking.Store(other.asking.Load())
+}
+
+// takenSince reports whether a head has got the lock or found it taken since a clock reading.
+func (l *localQueue) takenSince(at time.Duration) bool {
+	return time.Duration(l.takenAt.Load()) >= max(at, 1)
 }
 
 // silence returns for how long the local queue has waited for the nodes.
@@ -104,6 +144,13 @@ func (q *localQueues) admit(key localKey, l *localQueue) {
 	}
 }
 
+// length returns how many callers are in a local queue, its head included.
+func (q *localQueues) length(l *localQueue) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return l.callers
+}
+
 // leave lets the next caller be the head.
 func (q *localQueues) leave(key localKey, l *localQueue) {
 	<-l.head
@@ -112,9 +159,13 @@ func (q *localQueues) leave(key localKey, l *localQueue) {
 
 func (q *localQueues) forget(key localKey, l *localQueue) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	l.callers--
-	if l.callers == 0 && q.byKey[key] == l {
+	empty := l.callers == 0
+	if empty && q.byKey[key] == l {
 		delete(q.byKey, key)
+	}
+	q.mu.Unlock()
+	if empty && l.place != nil {
+		l.place.end()
 	}
 }

@@ -51,6 +51,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	timer    *time.Timer            // fires at the next moment that matters, or earlier, if anybody cares
 	underWay [lease.MaxNodes]int32  // how many commands have no result yet
 	doubts   *[lease.MaxNodes]doubt // nil until a node's keys are [lease.Late]
+	barred   lease.Set              // the nodes at which it keeps new readers out
 
 	waited    time.Duration // for others, before the attempt; 0: there were none
 	waitedFor string        // the key that they had or wanted

@@ -9,7 +9,6 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/gate"
-	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
@@ -113,8 +112,8 @@ type target struct {
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
 
-	sawTaken bool // the caller, or one ahead of it in its line, has found the lock taken
-	hasTurn  bool // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+	hasTurn bool    // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+	permit  *permit // set if the lock is a permit of a semaphore
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wait bool) (*Lock, error) {
@@ -123,29 +122,13 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 		return nil, err
 	}
 	defer l.ops.Done()
-	acquire := l.attemptOnce
-	if wait && t.config.WaitForGuard {
-		acquire = l.acquireAfterPauses
-	} else if wait {
-		acquire = l.acquireWithinMaxWait
+	c := l.newContender(t)
+	get := c.tryOnce
+	if wait {
+		get = c.seek
 	}
-	k, err := acquire(ctx, t)
-	return l.handOut(k, t, err)
-}
-
-func (l *Locker) acquireWithinMaxWait(ctx context.Context, t *target) (*Lock, error) {
-	if t.config.MaxWait == 0 {
-		return l.attemptOnce(ctx, t)
-	}
-	if err := l.selfWait(ctx, t); err != nil {
-		return nil, err
-	}
-	if t.config.MaxWait < config.Unlimited {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, t.config.MaxWait)
-		defer cancel()
-	}
-	return l.retry(ctx, t)
+	k, m := get(ctx)
+	return l.handOut(k, t, m.err())
 }
 
 // begin begins a method, unless there is a reason to send nothing. Without an error, ops.Done ends the method.
@@ -156,18 +139,13 @@ func (l *Locker) begin(ctx context.Context, op string, names []string, opts []Lo
 	}
 	t, err := l.target(ctx, names, opts)
 	if err == nil && ended != nil {
-		err = l.nothingSent(op, t.names, ended)
+		err = l.nothingSent(op, t.names).endedBy(ended).err()
 	}
 	if err != nil {
 		l.ops.Done()
 		return nil, err
 	}
 	return t, nil
-}
-
-// nothingSent is the error of an operation that ended before it began.
-func (l *Locker) nothingSent(op string, names []string, ended error) *QuorumError {
-	return &QuorumError{Op: op, Names: slices.Clone(names), Quorum: lease.Quorum(len(l.nodes)), Ended: ended}
 }
 
 func (l *Locker) target(ctx context.Context, names []string, opts []LockOption) (*target, error) {

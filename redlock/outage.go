@@ -62,13 +62,3 @@ func (l *Locker) hangs(ctx context.Context, key string, silence time.Duration) b
 	slices.Sort(usual)
 	return silence > usual[lease.Quorum(len(usual))-1]+hiccup
 }
-
-// quorumReplied reports whether a quorum of nodes has granted or refused.
-func (e *QuorumError) quorumReplied() bool { return e.Granted+e.Refused >= e.Quorum }
-
-// asOutage returns a copy that puts the failure down to nodes that hang.
-func (e *QuorumError) asOutage() *QuorumError {
-	c := e.clone()
-	c.Outcome, c.Detail = ErrNoQuorum, "too few had replied by the deadline"
-	return c
-}

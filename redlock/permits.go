@@ -4,17 +4,15 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/waiting"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-const (
-	maxSemaphores = 1024        // how many a Locker remembers; to forget one costs a few commands
-	inDemandFor   = time.Second // for how long callers begin with the queue after a hand-over
-)
+// maxSemaphores is how many a Locker remembers. To forget one costs a few commands.
+const maxSemaphores = 1024
 
 // semaphores has a Locker's hints about the semaphores that it uses. The zero value is ready.
 type semaphores struct {
@@ -30,14 +28,16 @@ type semaphore struct {
 	size   int
 	key    string // of the queue
 
-	failing atomic.Bool // the latest attempt found no quorum, and no survey has since
+	mu       sync.Mutex          // guards what follows
+	used     map[int]bool        // permits that this process holds or is trying
+	idle     map[int]bool        // permits that nobody wanted when it released them
+	rechecks map[int]*time.Timer // by permit, for the latest wake-up that this process has caused
+}
 
-	mu       sync.Mutex    // guards what follows
-	used     map[int]bool  // permits that this process holds or is trying
-	idle     map[int]bool  // permits that nobody wanted when it released them
-	waiting  int           // how many of its callers wait
-	inDemand time.Duration // until when others are taken to be waiting
-	checkAt  time.Duration // when a stalled queue is next worth a survey
+// permit is one lock of a semaphore.
+type permit struct {
+	semaphore *semaphore
+	number    int
 }
 
 func (l *Locker) semaphore(name string, size int) *semaphore {
@@ -48,97 +48,125 @@ func (l *Locker) semaphore(name string, size int) *semaphore {
 		if all.byKey == nil || len(all.byKey) >= maxSemaphores {
 			all.byKey = map[string]*semaphore{}
 		}
-		all.byKey[key] = &semaphore{locker: l, name: name, size: size, key: key, used: map[int]bool{}, idle: map[int]bool{}}
+		all.byKey[key] = &semaphore{
+			locker: l, name: name, size: size, key: key, used: map[int]bool{}, idle: map[int]bool{}, rechecks: map[int]*time.Timer{},
+		}
 	}
 	return all.byKey[key]
+}
+
+func (s *semaphore) keyOf(number int) string {
+	return scripts.Permit(s.locker.config.KeyPrefix+s.name, number)
 }
 
 // guess marks the permit that is most likely to be free as used, and returns it.
 func (s *semaphore) guess() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	permit := 1 + rand.N(s.size)
-	for permit = range s.idle {
+	number := 1 + rand.N(s.size)
+	for number = range s.idle {
 		break
 	}
-	for tried := 0; s.used[permit] && tried < s.size; tried++ {
-		permit = 1 + permit%s.size
+	for tried := 0; s.used[number] && tried < s.size; tried++ {
+		number = 1 + number%s.size
 	}
-	s.used[permit] = true
-	delete(s.idle, permit)
-	return permit
+	s.used[number] = true
+	delete(s.idle, number)
+	return number
 }
 
-func (s *semaphore) setUsed(permit int, used bool) {
+func (s *semaphore) setUsed(number int, used bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.used[permit] = used
-	delete(s.idle, permit)
+	s.used[number] = used
+	delete(s.idle, number)
 }
 
-// addWaiting changes the number of callers that wait, and returns it.
-func (s *semaphore) addWaiting(n int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.waiting += n
-	return s.waiting
-}
-
-// hasQueue reports whether a guess would probably overtake a waiter.
-func (s *semaphore) hasQueue() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.locker.now() < s.inDemand
-}
-
-// claimCheck reports whether the caller is the one of its process to check on a stalled queue.
-func (s *semaphore) claimCheck() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.locker.now()
-	if now < s.checkAt {
-		return false
+// released wakes a waiter for a permit whose release began at a clock reading. It waits for the
+// node's reply, because the process may be about to end, or to ask for the next permit.
+func (p *permit) released(ctx context.Context, at time.Duration) {
+	s, l := p.semaphore, p.semaphore.locker
+	s.setUsed(p.number, false)
+	node := l.queueNode(s.key)
+	if l.queues.wokeAt(s.keyOf(p.number)) >= at { // The release has woken a waiter for this very lock.
+		s.awaitClaim(p.number, s.patience(node))
+		return
 	}
-	s.checkAt = now + maxPermitPause
-	return true
+	l.await(ctx, s.offer(node, p.number, scripts.ReturnPermit(s.key, p.number)), time.After(s.patience(node)))
 }
 
-// passOn wakes the first waiter for a permit that is free. It waits for the reply, because the
-// process may be about to end, or to ask for the next permit.
-func (s *semaphore) passOn(ctx context.Context, permit int) {
+// passOn wakes the next waiter for a permit that was offered to a caller who no longer wants it.
+func (s *semaphore) passOn(number int) {
+	if l := s.locker; l.ops.Enter() {
+		defer l.ops.Done()
+		s.offer(l.queueNode(s.key), number, scripts.ReturnPermit(s.key, number))
+	}
+}
+
+// offer sends a script that offers one permit to the queue. The channel is closed after the reply.
+func (s *semaphore) offer(node, number int, script *scripts.Call) <-chan struct{} {
+	done := make(chan struct{})
+	s.send(node, script, func(_ int, r pool.Result) {
+		defer close(done)
+		switch reply, err := scripts.ParseOffered(r.Reply); {
+		case err == nil && reply.Woken > 0:
+			s.awaitClaim(number, reply.Coming)
+		case reply.Coming == 0:
+			s.locker.queues.markQuiet(s.key)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if !s.used[number] {
+				s.idle[number] = true
+			}
+		}
+	})
+	return done
+}
+
+// awaitClaim notes that a waiter was woken for a permit, and rechecks the permit when the waiter's
+// time is over, because its process may be stopped.
+func (s *semaphore) awaitClaim(number int, claim time.Duration) {
+	s.locker.queues.markContended(s.key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if timer := s.rechecks[number]; timer != nil {
+		timer.Reset(waiting.AfterClaim(claim))
+	} else {
+		s.rechecks[number] = time.AfterFunc(waiting.AfterClaim(claim), func() { s.recheck(number) })
+	}
+}
+
+// recheck offers a permit again if it is still free.
+func (s *semaphore) recheck(number int) {
 	l := s.locker
 	if !l.ops.Enter() {
 		return
 	}
 	defer l.ops.Done()
-	reply, _ := s.ask(context.WithoutCancel(ctx), l.queueNode(s.key), scripts.ReturnPermit(s.key, permit))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if reply.Woken > 0 {
-		s.used[permit], s.inDemand = false, l.now()+inDemandFor
-	} else {
-		s.used[permit], s.inDemand, s.idle[permit] = false, 0, true
+	node := l.queueNode(s.key)
+	r := s.ask(l.ops.Closing, node, scripts.Survey([]string{s.keyOf(number)}))
+	if left, err := scripts.ParseSurvey(r.Reply, 1); err == nil && left[0] == 0 {
+		s.offer(node, number, scripts.OfferPermits(s.key, "", []int{number}))
 	}
 }
 
 // patience returns how long a healthy node may take for a few round trips. Hints are not worth more.
 func (s *semaphore) patience(node int) time.Duration {
-	return min(4*s.locker.nodes[node].Server(s.key).Stat().RoundTrip, s.locker.config.Node.Timeout) + hiccup
+	return s.locker.queues.claimWindow(node, s.key) + hiccup
 }
 
-// ask sends a script to the queue at a node, and reports whether it replied in time.
-func (s *semaphore) ask(ctx context.Context, node int, script *scripts.Call) (scripts.Dispatched, bool) {
+// ask sends a script to a node. The result has no reply if the node has not given one in time.
+func (s *semaphore) ask(ctx context.Context, node int, script *scripts.Call) pool.Result {
 	results := make(chan pool.Result, 1)
 	s.send(node, script, func(_ int, r pool.Result) { results <- r })
 	select {
 	case r := <-results:
-		reply, err := scripts.ParseDispatch(r.Reply)
-		return reply, r.Err == nil && err == nil
+		return r
 	case <-time.After(s.patience(node)):
 	case <-ctx.Done():
 	case <-s.locker.ops.Closing.Done():
 	}
-	return scripts.Dispatched{}, false
+	return pool.Result{}
 }
 
 func (s *semaphore) send(node int, script *scripts.Call, to pool.ReceiverFunc) {

@@ -2,95 +2,152 @@ package redlock
 
 import (
 	"context"
+	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/internal/waiting"
 )
 
-// ticket is a caller's place in the queue of a semaphore.
-type ticket struct {
-	*semaphore
-	number  string        // of its listener
-	offered chan int      // the permits that it was woken for
-	news    chan struct{} // has a value after an offer, or a change of a subscription
+const (
+	// lookInterval is how often a line that keeps moving asks to look for permits that no release
+	// has announced. Its heads never sleep long enough to do that by themselves.
+	lookInterval = time.Second
+	// oldPermits is how many permits the versions without a semaphore's queue use at most.
+	oldPermits = 32
+)
 
-	node    int
-	process string
-	member  string // its name in the queue at node; "" if it has not joined
+// permitPlace is the one place of a local queue in the queue of a semaphore. It outlasts the heads,
+// and can be woken for several permits at once. Only the head uses it; listeners send to its channels.
+type permitPlace struct {
+	semaphore *semaphore
+	waiter    *waiter
+	offers    chan int      // the permits that are claimed for this process
+	looks     chan struct{} // has a value if the queue's node has asked the head to survey the permits
+	askedAt   time.Duration // when a join last said that the head is ready for that
 
-	place   int  // how many wait before it, unless others have moved the queue
-	stalled bool // only its own offers moved the queue between its last two joins
+	asLock *waiter      // its place in the queue of one permit; nil until it needs one
+	wanted atomic.Int32 // the number of that permit
 }
 
-// newTicket returns a ticket that is in no queue yet; discard must follow.
-func (s *semaphore) newTicket() *ticket {
-	t := &ticket{semaphore: s, offered: make(chan int, 4), news: make(chan struct{}, 1)}
-	t.number = s.locker.wakeups.listen(func(u wakeup) { t.notify(u.permit) })
-	s.addWaiting(1)
-	return t
-}
-
-// notify does not block. A later survey finds a permit that it drops.
-func (t *ticket) notify(permit int) {
-	if permit >= 1 && permit <= t.size {
+func (s *semaphore) newPlace() *permitPlace {
+	p := &permitPlace{semaphore: s, offers: make(chan int, s.size), looks: make(chan struct{}, 1), askedAt: s.locker.now()}
+	p.waiter = &waiter{events: make(chan waiting.Event, 4), forPermits: true, look: func() {
 		select {
-		case t.offered <- permit:
+		case p.looks <- struct{}{}:
+		default:
+		}
+	}}
+	p.waiter.number = s.locker.wakeups.listen(func(u wakeup) {
+		if u.called {
+			p.receive(u.permit)
+		} else {
+			p.waiter.notify(wakeupEvent(u))
+		}
+	})
+	return p
+}
+
+// receive takes an offer, and does not block. A later survey finds a permit that it drops.
+func (p *permitPlace) receive(number int) {
+	if number >= 1 && number <= p.semaphore.size {
+		select {
+		case p.offers <- number:
 		default:
 		}
 	}
+}
+
+func (p *permitPlace) hasOffers() bool { return len(p.offers) > 0 }
+
+// nextOffer returns a permit that was offered, or 0.
+func (p *permitPlace) nextOffer() int {
 	select {
-	case t.news <- struct{}{}:
+	case number := <-p.offers:
+		return number
 	default:
+		return 0
 	}
 }
 
-// join enters the queue or stays in it, and returns how many wait before the ticket.
-func (t *ticket) join(ctx context.Context, waited time.Duration) (before int, queued bool) {
-	l := t.locker
-	node := l.queueNode(t.key)
-	server := l.nodes[node].Server(t.key)
-	process := l.wakeups.process(node, server) //nolint:contextcheck // The subscription outlives this call.
-	if node != t.node || process != t.process {
-		t.leave()
+// join enters the queue for so many callers, or stays in it.
+func (p *permitPlace) join(node int, waited time.Duration, callers int, recheck bool) bool {
+	s, q := p.semaphore, &p.semaphore.locker.queues
+	if !q.seat(p.waiter, s.key, node) {
+		return false
 	}
-	if process == "" || process == l.wakeups.mute {
-		return 0, false
+	now := s.locker.now()
+	mayLook := recheck || now >= p.askedAt+lookInterval
+	if mayLook {
+		p.askedAt = now
 	}
-	if t.member == "" {
-		t.node, t.process, t.member = node, process, scripts.PermitWaiter(process, t.number, t.patience(node))
-	}
-	reply, queued := t.ask(ctx, node, scripts.JoinSemaphore(t.key, t.member, waited))
-	t.place, t.stalled = reply.Before, queued && reply.Before >= t.place
-	return reply.Before, queued
+	q.send(node, scripts.JoinSemaphore(s.key, p.waiter.member, waited, callers, mayLook), s.key, p.waiter)
+	return true
 }
 
-// offer hands free permits to the first waiters, and reports whether the queue has taken them.
-func (t *ticket) offer(ctx context.Context, free []int) bool {
-	reply, ok := t.ask(ctx, t.node, scripts.OfferPermits(t.key, t.member, free))
-	t.place -= reply.Woken
-	if reply.Permit != 0 {
-		t.notify(reply.Permit)
-	}
-	return ok
-}
-
-func (t *ticket) leave() {
-	if t.member != "" {
-		t.send(t.node, scripts.LeaveSemaphore(t.key, t.member), func(int, pool.Result) {})
-		t.member = ""
-	}
-}
-
-// discard leaves the queue. A wake-up may be in flight, so the ticket listens a little longer, and
-// then passes on what it was offered.
-func (t *ticket) discard(ctx context.Context) {
-	t.addWaiting(-1)
-	t.leave()
-	time.AfterFunc(t.patience(t.node), func() {
-		t.locker.wakeups.forget(t.number)
-		for len(t.offered) > 0 {
-			t.passOn(ctx, <-t.offered)
+// distribute hands free permits to the first waiters, which may be our own callers. It returns when
+// the first claim of another process ends, or 0. Without a queue, our callers get them.
+func (p *permitPlace) distribute(ctx context.Context, free []int, callers int) (claim time.Duration) {
+	s, w := p.semaphore, p.waiter
+	own := free[:min(len(free), callers)]
+	if w.key != "" {
+		if reply, err := scripts.ParseOffered(s.ask(ctx, w.node, scripts.OfferPermits(s.key, w.member, free)).Reply); err == nil {
+			own, claim = reply.Own, reply.Coming
 		}
+	}
+	for _, number := range own {
+		p.receive(number)
+	}
+	return claim
+}
+
+// awaitAsLock also waits for one permit in its own queue. Older versions and callers that lock a
+// permit by its name hand over there, and might never leave one free. The join wakes nobody: a
+// permit that is free may be claimed for another process.
+func (p *permitPlace) awaitAsLock(waited time.Duration) {
+	s, l := p.semaphore, p.semaphore.locker
+	if p.asLock == nil {
+		p.asLock = &waiter{suffix: scripts.PermitSuffix}
+		p.asLock.number = l.wakeups.listen(func(u wakeup) {
+			if u.called && !u.admitted {
+				p.receive(int(p.wanted.Load()))
+			}
+		})
+	}
+	number := 1 + rand.N(min(s.size, oldPermits))
+	p.wanted.Store(int32(number)) //nolint:gosec // It is small.
+	l.queues.join(p.asLock, s.keyOf(number), l.queueNode(s.keyOf(number)), waited, time.Millisecond)
+}
+
+func (p *permitPlace) leaveLockQueue() {
+	if p.asLock != nil {
+		p.semaphore.locker.queues.leave(p.asLock)
+	}
+}
+
+// withdraw leaves the queues at the nodes.
+func (p *permitPlace) withdraw() {
+	p.leaveLockQueue()
+	p.semaphore.locker.queues.leave(p.waiter)
+}
+
+// end leaves the queues, and passes on what was offered. A wake-up may be in flight, so the place
+// listens a little longer.
+func (p *permitPlace) end() {
+	s := p.semaphore
+	passOn := func() {
+		for p.hasOffers() {
+			s.passOn(<-p.offers)
+		}
+	}
+	p.withdraw()
+	passOn()
+	time.AfterFunc(s.patience(p.waiter.node), func() {
+		s.locker.wakeups.forget(p.waiter.number)
+		if p.asLock != nil {
+			s.locker.wakeups.forget(p.asLock.number)
+		}
+		passOn()
 	})
 }

@@ -34,7 +34,7 @@ func (s *semaphore) survey(ctx context.Context) survey {
 	l := s.locker
 	keys := make([]string, s.size)
 	for i := range keys {
-		keys[i] = scripts.Permit(l.config.KeyPrefix+s.name, i+1)
+		keys[i] = s.keyOf(i + 1)
 	}
 	replies := make(chan *surveyed, len(l.nodes)*(1+s.size))
 	ask := func(node, batch int) {

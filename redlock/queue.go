@@ -39,6 +39,10 @@ type waiter struct {
 	number string
 	suffix string // follows the number in a queue
 	events chan waiting.Event
+
+	forPermits bool   // it waits in the queue of a semaphore
+	look       func() // called if the reply to its join asks it to look for free permits
+
 	// Where it queues, if key is not empty. Used by the caller only.
 	key     string
 	node    int
@@ -69,13 +73,27 @@ func (q *queues) newWaiter(c *config.Lock) *waiter {
 	return w
 }
 
-// join puts the waiter into the queue of a key, or keeps it there. It does not wait for the node, and returns false if we
+// join puts the waiter into the queue of a lock, or keeps it there. It does not wait for the node, and returns false if we
 // have no name there yet. With quiet, others hold the lock even if the key is free there, and nobody is woken for so long.
 func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Duration) bool {
-	process, timeout := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.claimWindow(node, key)
-	needs := timeout
-	if process == q.locker.wakeups.mute {
+	if !q.seat(w, key, node) {
+		return false
+	}
+	q.send(node, scripts.Join(key, w.member, waited, max(quiet, q.claimWindow(node, key)), quiet > 0), key, w)
+	return true
+}
+
+// seat gives the waiter its name in the queue of a key at a node, and leaves any other queue. It
+// returns false if the waiter cannot queue there yet.
+func (q *queues) seat(w *waiter, key string, node int) bool {
+	process, needs := q.locker.wakeups.process(node, q.locker.nodes[node].Server(key)), q.claimWindow(node, key)
+	switch mute := process == q.locker.wakeups.mute; {
+	case mute && w.forPermits:
+		process = "" // An offer would be lost on a waiter that cannot be told which permit it is.
+	case mute:
 		needs = max(needs, w.polls)
+	case w.forPermits:
+		needs += hiccup // An unused claim holds up only one of the permits, so it can be generous.
 	}
 	if w.key != key || w.node != node || process != "" && w.process != process || needs > 2*w.needs {
 		q.leave(w)
@@ -87,16 +105,19 @@ func (q *queues) join(w *waiter, key string, node int, waited, quiet time.Durati
 		w.member, w.needs = scripts.Waiter(process, w.number+w.suffix, needs), needs
 	}
 	w.key, w.node, w.process = key, node, process
-	q.send(node, scripts.Join(key, w.member, waited, max(quiet, timeout), quiet > 0), key, w)
 	return true
 }
 
-// leave takes the waiter out of its queue. An unused turn goes to the next waiter.
+// leave takes the waiter out of its queue. An unused turn for a lock goes to the next waiter.
 func (q *queues) leave(w *waiter) {
-	if w.key != "" {
+	switch {
+	case w.key == "":
+	case w.forPermits:
+		q.send(w.node, scripts.LeaveSemaphore(w.key, w.member), w.key, nil)
+	default:
 		q.send(w.node, scripts.Leave(w.key, w.member, q.claimWindow(w.node, w.key)), w.key, nil)
-		w.key = ""
 	}
+	w.key = ""
 }
 
 // send sends a script for the queue of a key. The waiter gets the reply, if it is not nil.
@@ -116,6 +137,9 @@ func (q *queues) send(node int, script *scripts.Call, key string, w *waiter) {
 			q.mu.Unlock()
 		}
 		if w != nil {
+			if place.Look && w.look != nil {
+				w.look()
+			}
 			w.notify(joinEvent(place, err))
 		}
 	}
@@ -177,6 +201,13 @@ func (q *queues) markContended(key string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	remember(q.contended, key, q.locker.now()+waiting.ContendedFor)
+}
+
+// markQuiet notes that nobody waits for a key.
+func (q *queues) markQuiet(key string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.contended, key)
 }
 
 // wokeAt returns when we last learnt that a release of ours had woken a waiter; long ago, if we know of none.

@@ -28,8 +28,9 @@ func (k *Lock) Release(ctx context.Context) error {
 	defer k.locker.cleanup.end()
 	var r *request
 	var err error
+	first := false
 	k.step(func(now time.Duration) {
-		if open && !k.lease.Released {
+		if first = open && !k.lease.Released; first {
 			k.releaseLocked(now)
 			k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 		}
@@ -48,6 +49,9 @@ func (k *Lock) Release(ctx context.Context) error {
 		return err
 	}
 	failed := r.wait(ctx, nil)
+	if first && k.permit != nil {
+		k.permit.released(ctx, r.began)
+	}
 	if err != ErrReleased { //nolint:errorlint // it is one of ours
 		return err // the lock had ended before: no reply can change that
 	}
@@ -85,6 +89,7 @@ func (k *Lock) visitQueuesLocked() {
 func (k *Lock) deleteLocked(now, keep time.Duration) {
 	k.deleting.Store(true)
 	k.endDoubtsLocked(now, lease.Everywhere)
+	k.liftBarsLocked(now)
 	k.sendLocked(now, k.lease.Release(now, keep))
 }
 
@@ -163,11 +168,11 @@ func (k *Lock) releaseOutcomeLocked(t lease.Tally) error {
 	case t.Denied():
 		failed := k.release.failureLocked(ErrLost)
 		failed.Detail = "the keys were gone or taken"
-		return failed
+		return failed.err()
 	case !minHold && t.Granted+t.Refused >= t.Quorum():
 		// A quorum has no key of ours. That need not be a loss: nodes that never had one count as refusals. (With
 		// a minimum hold, only nodes that keep the keys count.)
 		return nil
 	}
-	return k.release.failureLocked(ErrNoQuorum)
+	return k.release.failureLocked(ErrNoQuorum).err()
 }

@@ -31,7 +31,7 @@ func (k *Lock) Renew(ctx context.Context) error {
 	}
 	defer k.locker.ops.Done()
 	if ended := lockctx.Ended(ctx); ended != nil && k.Err() == nil {
-		return k.locker.nothingSent("renew", k.names, ended)
+		return k.locker.nothingSent("renew", k.names).endedBy(ended).err()
 	}
 	var r *request
 	var err error
@@ -141,9 +141,9 @@ func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 		k.drawIntervalLocked()
 	case r.tallyLocked().Unavailable(), r.tallyLocked().Outstanding() == 0:
 		// Nothing is known to be lost. Until the deadline there is time to try again.
-		k.failure, k.failedAt = r.failureLocked(nil), r.began
+		k.failure, k.failedAt = r.failureLocked(nil).err(), r.began
 		k.retryAt = now + k.lease.TTL/retriesPerTTL + rand.N(k.lease.TTL/retriesPerTTL)
-		r.err = r.failureLocked(ErrNoQuorum)
+		r.err = r.failureLocked(ErrNoQuorum).err()
 	default:
 		return nil
 	}
@@ -163,5 +163,5 @@ func (r *request) lossLocked() error {
 			kind = LossStolen
 		}
 	}
-	return &lossError{names: r.lock.names, kind: kind, reason: string(kind), cause: r.failureLocked(ErrLost)}
+	return &lossError{names: r.lock.names, kind: kind, reason: string(kind), cause: r.failureLocked(ErrLost).err()}
 }

@@ -127,6 +127,9 @@ func (r *request) answerLocked(now time.Duration, node int, a answer) {
 	if r.command.Op == lease.Release {
 		k.releaseAnsweredLocked(now, r, node, a)
 	}
+	if r.command.Op == lease.Refill && a.refusal.Shared {
+		k.barStrayReadersLocked(now, node, r.command.TTL)
+	}
 	if r.command.IsCheck() {
 		k.checkAnsweredLocked(r, node)
 	}
@@ -208,9 +211,7 @@ func (r *request) wait(ctx context.Context, stop <-chan struct{}) error {
 	case <-r.done:
 		return r.err
 	case <-ctx.Done():
-		failed := r.failure()
-		failed.Ended = lockctx.Ended(ctx)
-		return failed
+		return r.failure().endedBy(lockctx.Ended(ctx)).err()
 	case <-stop:
 		return ErrClosed
 	}

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
@@ -47,17 +48,8 @@ func (t *target) role() waiting.Role {
 // the first there, and so must wait at the nodes for all. Otherwise it returns when the head has
 // won and shared its turn, or when this reader has become the head, or the wait is over.
 func (c *contender) waitedBehindReader(ctx context.Context) bool {
-	l := c.locker
-	c.learnFrom(c.local)
-	local, isHead := l.localQueues.join(ctx, c.localKey(), l.ops.Closing.Done())
-	last := local.last.Load()
-	if isHead {
-		c.local, c.isHead = local, true
-		local.last.CompareAndSwap(nil, c.last)
-		return last != nil
-	}
-	if last != nil {
-		c.local.last.Store(last)
+	if c.queueUp(ctx, c.localKey()) {
+		return !c.line.last.CompareAndSwap(nil, c.last)
 	}
 	c.hasTurn = true
 	return true
@@ -65,30 +57,60 @@ func (c *contender) waitedBehindReader(ctx context.Context) bool {
 
 // barReaders starts to keep new readers out once the policy asks for that.
 func (c *contender) barReaders() {
-	if c.bar == nil && c.policy.BarsReaders() {
+	if c.bar == nil && c.turns.policy.BarsReaders() {
 		c.bar = time.NewTicker(waiting.BarEvery)
 		c.renewBar()
 	}
 }
 
 func (c *contender) renewBar() {
-	c.locker.hint(lease.Everywhere, scripts.Bar(c.wanted, c.barName(), waiting.BarFor))
+	c.locker.hint(lease.Everywhere, scripts.Bar(c.turns.key, c.barName(), waiting.BarFor))
 }
 
 // barName tells this writer from all others, and does not depend on a subscription.
-func (c *contender) barName() string { return c.locker.wakeups.mute + " " + c.waiter.number }
+func (c *contender) barName() string { return c.locker.wakeups.mute + " " + c.turns.waiter.number }
 
 // letReadersIn is called when the wait is over. A writer lifts its bar, and a reader that has won
 // shares its turn.
-func (c *contender) letReadersIn() {
-	switch {
+func (c *contender) letReadersIn(won bool) {
+	switch w := c.turns.waiter; {
 	case c.bar != nil:
 		c.bar.Stop()
-		c.locker.hint(lease.Everywhere, scripts.Unbar(c.wanted, c.barName()))
-	case c.acquired && c.waiter.member != "" && c.policy.AdmitsReaders():
-		c.locker.hint(1<<c.waiter.node, scripts.Admit(c.wanted))
+		c.locker.hint(lease.Everywhere, scripts.Unbar(c.turns.key, c.barName()))
+	case won && w.member != "" && c.turns.policy.AdmitsReaders():
+		c.locker.hint(1<<w.node, scripts.Admit(c.turns.key))
 	}
 }
+
+// barStrayReadersLocked keeps new readers out of a node that has refused to restore a writer's keys.
+// The attempts of readers fail as long as the writer has a quorum, but they can overlap at that
+// node for as long as they keep coming.
+func (k *Lock) barStrayReadersLocked(now time.Duration, node int, ttl time.Duration) {
+	if k.held && !k.config.Shared {
+		k.barred |= 1 << node
+		k.sendBarsLocked(now, 1<<node, ttl)
+	}
+}
+
+func (k *Lock) liftBarsLocked(now time.Duration) {
+	k.sendBarsLocked(now, k.barred, 0)
+	k.barred = 0
+}
+
+// sendBarsLocked ignores failures. A bar that is missing is set at the next refusal, and one that
+// stays ends when the lock's keys would have.
+func (k *Lock) sendBarsLocked(now time.Duration, nodes lease.Set, ttl time.Duration) {
+	for node := range nodes.All {
+		name := k.locker.wakeups.mute + " " + strconv.FormatUint(hash(k.Token()), 36)
+		for _, key := range k.keys {
+			_ = k.routes[node].Enqueue(pool.Call{Script: scripts.Bar(key, name, ttl), To: unheeded, Node: node, Began: now})
+		}
+		k.out.queued |= 1 << node
+	}
+}
+
+// unheeded receives the replies that do not matter.
+var unheeded = pool.ReceiverFunc(func(int, pool.Result) {})
 
 // hint sends a script whose failure costs only fairness or time, and does not wait for the replies.
 func (l *Locker) hint(to lease.Set, script *scripts.Call) {

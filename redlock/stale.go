@@ -9,12 +9,15 @@ import (
 // attempt tries once to get the lock. If it fails because connections were stale, it does not count,
 // and is made again on the new ones. A pool repeats other commands itself, but an acquisition needs a
 // new token: the lost command may still be executed, and is cleaned up like any other in doubt.
-func (l *Locker) attempt(ctx context.Context, t *target) (*Lock, error) {
-	k, err := l.attemptWithToken(ctx, t)
-	if err != nil && k != nil && k.attempt.lostToStaleConnections() && ctx.Err() == nil && !l.isClosed() {
-		return l.attemptWithToken(ctx, t)
+func (l *Locker) attempt(ctx context.Context, t *target) (*Lock, *miss) {
+	k, m := l.attemptWithToken(ctx, t)
+	if m != nil && k != nil && k.attempt.lostToStaleConnections() && ctx.Err() == nil && !l.isClosed() {
+		k, m = l.attemptWithToken(ctx, t)
 	}
-	return k, err
+	if m != nil {
+		return nil, m
+	}
+	return k, nil
 }
 
 // lostToStaleConnections reports whether votes were lost that new connections might bring, and

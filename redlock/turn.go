@@ -3,119 +3,101 @@ package redlock
 import (
 	"context"
 	"math"
-	"slices"
+	"math/rand/v2"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/waiting"
 )
 
-// awaitTurn reports e to the policy, and carries out its steps in the queue for name. It returns
-// when an attempt is due, ctx ends or the Locker is closed.
-func (c *contender) awaitTurn(ctx context.Context, name string, e waiting.Event) {
-	l, key := c.locker, c.locker.config.KeyPrefix+name
-	if c.waiter == nil {
-		c.waiter = l.queues.newWaiter(c.config)
-	}
-	w := c.waiter
-	c.wanted, c.blocked = key, c.selfBlocked(ctx, key)
-	v := c.view(ctx, c.queueNode())
-	for len(w.events) > 0 { // These arrived during the attempt.
-		c.policy.Handle(<-w.events, v)
+// turns carries out the steps of package waiting, for the head of a local queue.
+type turns struct {
+	search *search
+	queuer queuer
+	policy waiting.Waiter
+	waiter *waiter
+	key    string // whose queue the caller wants to be in
+
+	blocked waiting.Nodes // where an outer lock of the caller has that key
+}
+
+// A queuer is the part of waiting that differs between the queue of a lock and that of a semaphore.
+type queuer interface {
+	// join sends a join to a node, and returns false if that is not possible yet. With recheck, it
+	// follows a sleep during which nothing has happened.
+	join(node int, waited, quiet time.Duration, recheck bool) bool
+	// nextEvent sleeps until there is an event for the policy. It returns false if an attempt is
+	// due whatever the policy says, or the wait is over.
+	nextEvent(ctx context.Context, timeout <-chan time.Time) (waiting.Event, bool)
+}
+
+func (s *search) newTurns(q queuer, w *waiter) *turns {
+	return &turns{search: s, queuer: q, waiter: w, policy: waiting.Waiter{
+		MinDelay: s.config.MinDelay, MaxDelay: s.config.MaxDelay,
+		AlwaysPoll: s.config.Compat.SteadyDelay, Random: rand.N[time.Duration], Role: s.role(),
+	}}
+}
+
+// await reports e to the policy, and carries out its steps in the queue of a key. It returns when
+// an attempt is due, ctx ends or the Locker is closed.
+func (t *turns) await(ctx context.Context, key string, e waiting.Event) {
+	t.key, t.blocked = key, t.search.selfBlocked(ctx, key)
+	v := t.view(ctx, t.queueNode())
+	for len(t.waiter.events) > 0 { // These arrived during the attempt.
+		t.policy.Handle(<-t.waiter.events, v)
 	}
 	timer := time.NewTimer(math.MaxInt64)
 	defer timer.Stop()
 	for {
-		step := c.policy.Handle(e, v)
-		c.barReaders()
-		switch step.Do {
+		switch step := t.policy.Handle(e, v); step.Do {
 		case waiting.Try:
-			c.hasTurn = c.policy.HasTurn()
 			return
 		case waiting.Join:
-			v, e = c.view(ctx, c.queueNode()), waiting.Event{Kind: waiting.JoinUnsent}
-			if l.queues.join(w, key, v.Node, v.Now-c.asked, step.Quiet) { //nolint:contextcheck // the subscription outlives this call
+			recheck := e.Kind == waiting.TimedOut
+			v, e = t.view(ctx, t.queueNode()), waiting.Event{Kind: waiting.JoinUnsent}
+			if t.queuer.join(v.Node, v.Now-t.search.asked, step.Quiet, recheck) {
 				e.Kind = waiting.JoinSent
 			}
 		case waiting.Sleep:
 			timer.Reset(step.Until - v.Now)
 			var ok bool
-			if e, ok = c.nextEvent(ctx, timer); !ok {
+			if e, ok = t.queuer.nextEvent(ctx, timer.C); !ok {
 				return
-			}
-			if e.Kind == waiting.Joined && !e.Place.IsTurn() {
-				c.noteRivals(name, e.Place)
 			}
 			// Choosing a node reads the state of every pool, which would slow down each hand-over.
 			if e.Kind == waiting.JoinFailed || e.Kind == waiting.Resubscribed {
-				v.Node = c.queueNode()
+				v.Node = t.queueNode()
 			}
-			v = c.view(ctx, v.Node)
+			v = t.view(ctx, v.Node)
 		}
 	}
 }
 
-// nextEvent sleeps until there is an event for the policy. It returns false if the wait is over.
-func (c *contender) nextEvent(ctx context.Context, timer *time.Timer) (waiting.Event, bool) {
-	var barDue <-chan time.Time
-	if c.bar != nil {
-		barDue = c.bar.C
-	}
-	for {
-		select {
-		case <-barDue:
-			c.renewBar()
-		case e := <-c.waiter.events:
-			return e, true
-		case <-timer.C:
-			return waiting.Event{Kind: waiting.TimedOut}, true
-		case <-ctx.Done():
-			return waiting.Event{}, false
-		case <-c.locker.ops.Closing.Done():
-			return waiting.Event{}, false
-		}
-	}
-}
-
-func (c *contender) queueNode() int {
-	node, _ := c.locker.queueNodes(c.wanted, c.policy.Avoided()|c.blocked)
+func (t *turns) queueNode() int {
+	node, _ := t.search.locker.queueNodes(t.key, t.policy.Avoided()|t.blocked)
 	return node
 }
 
-func (c *contender) view(ctx context.Context, node int) waiting.View {
-	l := c.locker
+func (t *turns) view(ctx context.Context, node int) waiting.View {
+	l := t.search.locker
 	return waiting.View{
 		Now:           l.now(),
 		UntilDeadline: untilDeadline(ctx),
 		Node:          node,
-		ClaimWindow:   l.queues.claimWindow(node, c.wanted),
+		ClaimWindow:   l.queues.claimWindow(node, t.key),
 		MinSleep:      l.localQueues.minSleep(),
-		Contended:     l.queues.isContended(c.wanted),
-		PollOnly:      c.waiter.process == l.wakeups.mute,
+		Contended:     l.queues.isContended(t.key),
+		PollOnly:      t.waiter.process == l.wakeups.mute,
 	}
-}
-
-// noteRivals records that others come first, for the errors of callers that give up.
-func (c *contender) noteRivals(name string, place waiting.Place) {
-	c.local.asking.Store(0)
-	c.met = true
-	if c.last == nil && (place.TTL > 0 || place.Ahead > 0) {
-		c.last = c.locker.heldBy(c.target, []string{name}, place.TTL)
-		c.last.Readers = place.Shared
-		c.local.note(c.last, c.locker.now())
-	}
-}
-
-// nameToQueueFor returns a name that others hold. It prefers the one whose queue the caller is in.
-func (c *contender) nameToQueueFor() string {
-	present := func(name string) bool { return c.wanted == c.locker.config.KeyPrefix+name }
-	return c.last.busy[max(slices.IndexFunc(c.last.busy, present), 0)]
 }
 
 // refusedEvent translates an attempt that has found the lock taken.
-func refusedEvent(e *QuorumError, took time.Duration) waiting.Event {
-	r := waiting.Refusal{ByQuorum: e.Refused >= e.Quorum, Foreign: e.foreignHolder, Shared: e.Readers, Barred: e.WriterWaits, TTL: e.TTL, Took: took}
-	for node, n := range e.Nodes {
+func refusedEvent(m *miss) waiting.Event {
+	if m.surveyed > 0 {
+		return waiting.Event{Kind: waiting.Refused, Refusal: waiting.Refusal{ByQuorum: true, TTL: m.surveyed}}
+	}
+	r := waiting.Refusal{ByQuorum: m.Refused >= m.Quorum, Foreign: m.foreignHolder, Shared: m.Readers, Barred: m.WriterWaits, TTL: m.TTL, Took: m.took}
+	for node, n := range m.Nodes {
 		switch n.Vote {
 		case VoteGranted:
 			r.Granted |= 1 << node

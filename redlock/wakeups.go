@@ -109,7 +109,7 @@ func (w *wakeups) deliver(node int, message string) {
 	permit, _ := strconv.Atoi(rest) // The listener checks the range.
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if listener := w.listeners[strings.TrimSuffix(number, scripts.ReaderSuffix)]; listener != nil {
+	if listener := w.listeners[strings.TrimRight(number, scripts.ReaderSuffix+scripts.PermitSuffix)]; listener != nil {
 		listener(wakeup{called: true, node: node, permit: permit, admitted: rest == scripts.Admitted})
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/child"
 	"github.com/redquorum/go-redlock/internal/compat"
-	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 const (
@@ -221,7 +221,7 @@ func (r *runner) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = locker.Close() }() // what it could not do ends with the TTL
-	lock, passOn, err := r.acquire(ctx, locker)
+	lock, err := r.acquire(ctx, locker)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,6 @@ func (r *runner) run(ctx context.Context) error {
 	result, err := r.attend(ctx, lock, signals)
 	kept := time.Since(acquired) + lock.Validity() // even if nobody confirms the release
 	released := lock.Release(ctx)
-	passOn()
 	if err != nil && !result.Stopped && r.IsSet("min-hold") { // CMD was never started, so others may try at once
 		for _, name := range lock.Names() {
 			compat.Discard(locker, name, lock.Token(), r.Duration("ttl"), compat.Rules{})
@@ -277,18 +276,16 @@ func (r *runner) connect() (*redlock.Locker, error) {
 	return connect(r.Command, r.log, opts...)
 }
 
-// acquire gets the lock or a permit. passOn must follow its release.
-func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (lock *redlock.Lock, passOn func(), err error) {
+// acquire gets the lock or a permit.
+func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
 	opts := []redlock.LockOption{redlock.WithShared(r.Bool("shared"))}
 	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
 		opts = append(opts, redlock.WithMaxWait(0))
 	}
 	if r.IsSet("permits") {
-		source := node.SetOf(locker).Locks.(node.Permits[*redlock.Lock, redlock.LockOption])
-		return source.AcquirePermit(ctx, r.names[0], r.Int("permits"), opts...)
+		return semaphore.Acquire(ctx, locker, r.names[0], r.Int("permits"), opts...)
 	}
-	lock, err = locker.AcquireAll(ctx, r.names, opts...)
-	return lock, func() {}, err
+	return locker.AcquireAll(ctx, r.names, opts...)
 }
 
 // attend runs the command under the lock. It returns an error if that could

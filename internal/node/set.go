@@ -30,9 +30,8 @@ const PermitLimit = 1024
 // Permits is implemented by [Set.Locks], for *redlock.Lock and redlock.LockOption, which this
 // package cannot name.
 type Permits[Lock, Option any] interface {
-	// AcquirePermit waits for one of the permits of name. Call passOn once, after releasing the
-	// permit: it wakes the next waiter.
-	AcquirePermit(ctx context.Context, name string, permits int, opts ...Option) (permit Lock, passOn func(), err error)
+	// AcquirePermit waits for one of the permits of name. Its release wakes the next waiter.
+	AcquirePermit(ctx context.Context, name string, permits int, opts ...Option) (Lock, error)
 }
 
 // Handle is embedded in redlock.Locker under an unexported alias, so it must export nothing.

@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"fmt"
 	"math"
 	"time"
 )
@@ -26,22 +25,25 @@ func ParseSurvey(reply any, keys int) ([]time.Duration, error) {
 	return all, nil
 }
 
-// PermitWaiter returns the name under which a listener of a process queues for a permit. A permit
-// that it is woken for is offered to nobody else for the time that it needs.
-func PermitWaiter(process, number string, needs time.Duration) string {
-	return fmt.Sprintf("%s %s %d", process, number, milliseconds(needs))
+// PermitSuffix ends the number of a waiter in the queue of a lock that really waits for any permit
+// of a semaphore, and is in the semaphore's queue as well.
+const PermitSuffix = "p"
+
+// JoinSemaphore puts a [Waiter] into the queue, behind those that have waited longer. It stands for
+// so many callers. With mayLook, it is ready to look for free permits. The reply is a [Joined].
+func JoinSemaphore(key, waiter string, waited time.Duration, callers int, mayLook bool) *Call {
+	flag := 0
+	if mayLook {
+		flag = 1
+	}
+	return semaphoreCall(key, "join", waiter, max(waited, 0).Microseconds(), callers-1, flag)
 }
 
-// JoinSemaphore puts a waiter into the queue, behind those that have waited longer.
-func JoinSemaphore(key, waiter string, waited time.Duration) *Call {
-	return semaphoreCall(key, "join", waiter, max(waited, 0).Microseconds())
-}
-
-// LeaveSemaphore takes a waiter out of the queue.
+// LeaveSemaphore takes a waiter out of the queue. The reply is a [Joined].
 func LeaveSemaphore(key, waiter string) *Call { return semaphoreCall(key, "leave", waiter) }
 
-// OfferPermits wakes one waiter for each of the free permits for which none was just woken. The
-// waiter that offers them gets its own in the reply.
+// OfferPermits wakes a waiter for each of the free permits for which none was just woken. The
+// waiter that offers them, if any, gets its own in the reply.
 func OfferPermits(key, waiter string, free []int) *Call {
 	args := []any{"offer", waiter}
 	for _, permit := range free {
@@ -57,27 +59,26 @@ func semaphoreCall(key string, args ...any) *Call {
 	return newCall(permits, semaphoreKeys(key), args...)
 }
 
-// Dispatched is the reply of a semaphore's queue.
-type Dispatched struct {
-	Before int // how many wait before the waiter that joined
-	Woken  int // how many other waiters were woken
-	Permit int // what the waiter that made an offer shall try, or 0
+// Offered is the reply to [OfferPermits] and [ReturnPermit].
+type Offered struct {
+	Woken  int           // how many permits have gone to other waiters
+	Coming time.Duration // until the first claim of another waiter on one of the permits ends; 0: none
+	Own    []int         // the permits that the waiter that offered them shall try
 }
 
-// ParseDispatch reads a [Dispatched].
-func ParseDispatch(reply any) (Dispatched, error) {
-	var d Dispatched
-	fields := []*int{&d.Before, &d.Woken, &d.Permit}
+// ParseOffered reads an [Offered].
+func ParseOffered(reply any) (Offered, error) {
 	elements, _ := reply.([]any)
-	if len(elements) != len(fields) {
-		return Dispatched{}, unexpected(permits, reply)
-	}
-	for i, field := range fields {
-		n, ok := elements[i].(int64)
+	numbers := make([]int, len(elements))
+	for i, element := range elements {
+		n, ok := element.(int64)
 		if !ok || n < 0 || n >= math.MaxInt32 {
-			return Dispatched{}, unexpected(permits, reply)
+			return Offered{}, unexpected(permits, reply)
 		}
-		*field = int(n)
+		numbers[i] = int(n)
 	}
-	return d, nil
+	if len(numbers) < 2 {
+		return Offered{}, unexpected(permits, reply)
+	}
+	return Offered{Woken: numbers[0], Coming: time.Duration(numbers[1]) * time.Millisecond, Own: numbers[2:]}, nil
 }

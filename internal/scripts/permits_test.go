@@ -18,9 +18,10 @@ func FuzzPermitReplies(f *testing.F) {
 				require.Equal(t, reply[i] != int64(-2), left > 0)
 			}
 		}
-		if d, err := scripts.ParseDispatch(reply); err == nil {
-			require.Equal(t, []any{int64(d.Before), int64(d.Woken), int64(d.Permit)}, reply)
-			require.GreaterOrEqual(t, min(d.Before, d.Woken, d.Permit), 0)
+		if o, err := scripts.ParseOffered(reply); err == nil {
+			require.Equal(t, []any{int64(o.Woken), o.Coming.Milliseconds()}, reply[:2])
+			require.Len(t, o.Own, len(reply)-2)
+			require.GreaterOrEqual(t, min(o.Woken, int(o.Coming)), 0)
 		}
 	})
 }

@@ -42,6 +42,7 @@ type Joined struct {
 	Called bool          // the first waiter was called
 	Coming time.Duration // by then it has come, or one that was called before; 0: nobody is known to be on the way
 	Shared bool          // readers hold the key
+	Look   bool          // the waiter for a semaphore shall look for free permits
 }
 
 // maxWaiters is more than any queue has, and maxComing, in milliseconds, longer than anybody has to come.
@@ -49,13 +50,15 @@ const maxWaiters, maxComing = 1 << 31, 1 << 31
 
 // ParseJoin reads a [Joined].
 func ParseJoin(reply any) (Joined, error) {
-	if r, ok := reply.([]any); ok && (len(r) == 3 || len(r) == 4 && r[3] == int64(1)) {
+	r, _ := reply.([]any)
+	shared, look := len(r) == 4 && r[3] == int64(1), len(r) == 4 && r[3] == int64(2)
+	if len(r) == 3 || shared || look {
 		before, isCount := r[0].(int64)
 		left, isTTL := parseTTL(r[1])
 		free := r[1] == int64(-2)
 		coming, isTime := r[2].(int64)
 		if isCount && before >= 0 && before < maxWaiters && (isTTL || free) && isTime && (free || coming == 0) && max(coming, -coming) < maxComing {
-			return Joined{int(before), left, coming > 0, time.Duration(max(coming, -coming)) * time.Millisecond, len(r) == 4}, nil
+			return Joined{int(before), left, coming > 0, time.Duration(max(coming, -coming)) * time.Millisecond, shared, look}, nil
 		}
 	}
 	return Joined{}, unexpected(queue, reply)

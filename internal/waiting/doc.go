@@ -23,8 +23,8 @@
 //  5. recheck: The others only recheck, the less often the further back they are. They make an
 //     attempt once the queue has stalled, as it does behind a stopped process and a stray key.
 //  6. expiry: Nobody sleeps much beyond the holder's TTL. A crashed holder wakes nobody, and the
-//     waiters ahead may have given up. Behind readers the head keeps rechecking, because a release
-//     can shorten the TTL to that of a reader that has crashed.
+//     waiters ahead may have given up. Behind readers a writer keeps rechecking wherever it
+//     stands, because a release can shorten the TTL to that of a reader that has crashed.
 //  7. split: A waiter that may have split the votes retries after a few round trips, with jitter
 //     and backoff. Nobody may hold the lock, and then no release will come.
 //  8. follow: A waiter leaves a node that the holder keeps lacking. The holder may be cut off from

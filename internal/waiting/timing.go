@@ -38,5 +38,16 @@ func Sweeps(held, window time.Duration, random Random) bool {
 	return held > window || random(sweepOneIn) == 0
 }
 
+// Rounds returns how long the sleeps between so many attempts of a head take, if the first one
+// takes first.
+func Rounds(attempts int, first time.Duration) (total time.Duration) {
+	const doublings, century = 16, 100 * 365 * 24 * time.Hour
+	sleeps := max(attempts-1, 0)
+	for i := range min(sleeps, doublings) {
+		total += min(doubled(first, i), maxBackoff)
+	}
+	return total + min(time.Duration(max(sleeps-doublings, 0)), century/maxBackoff)*maxBackoff
+}
+
 // doubled returns d, doubled n times. It cannot overflow.
 func doubled(d time.Duration, n int) time.Duration { return min(d, maxSleep) << min(n, 16) }

@@ -94,7 +94,11 @@ func (w *Waiter) next(e Event, v View) Step {
 		w.retries++
 		w.splitDelay = 0
 		return w.join()
-	case Woken, Admitted: // This turn has been used, or is not for a writer.
+	case Admitted: // expiry
+		if w.BarsReaders() && w.step.Until > v.Now+BarEvery {
+			return w.sleep(v, max(BarEvery, v.MinSleep), Join)
+		}
+	case Woken: // This turn has been used.
 	}
 	return w.step
 }
@@ -150,6 +154,8 @@ func (w *Waiter) joined(p Place, v View) Step {
 		return w.sleep(v, w.retryDelay(v), Try)
 	case p.Shared && w.Role == Reader: // admit
 		return w.besideReaders(p, v)
+	case p.Shared && p.Ahead > 0 && w.BarsReaders(): // expiry
+		return w.sleep(v, max(min(BarEvery, w.untilExpiry(p, v)+w.stagger(p, expiryStep)), v.MinSleep), Join)
 	case p.Shared && p.Ahead == 0 && min(w.backoff(v), w.untilExpiry(p, v)) > BarEvery: // expiry
 		return w.sleep(v, max(BarEvery, v.MinSleep), Join)
 	case p.Ahead == 0: // backoff

@@ -7,15 +7,14 @@
 // A permit is an ordinary lock: exports/1, exports/2 or exports/3. So it has the guarantees of a lock, and
 // package redlock/admin shows who holds which.
 //
-// Waiters share one queue, and a release wakes the first. The round trips for a permit do not grow
+// Each process has one place in the semaphore's queue, and a release wakes the first. The round trips for a permit do not grow
 // with the number of permits. On a Redis Cluster, give a large semaphore a hash tag, as in
 // "{exports}": a search for free permits then takes one command instead of one for each permit.
 package semaphore
 
 import (
 	"context"
-	"errors"
-	"sync/atomic"
+	"slices"
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
@@ -44,27 +43,23 @@ const MaxPermits = 32
 // node timeout. [redlock.WithMaxAttempts] counts rounds of waiting, each of which may try several
 // permits. A waiter looks for free permits with backoff, and at least every five seconds.
 func Do(ctx context.Context, locker *redlock.Locker, name string, permits int, fn func(ctx context.Context, permit *redlock.Lock) error, opts ...redlock.LockOption) error {
-	var passOn func()
-	acquire := func(ctx context.Context, opts ...redlock.LockOption) (permit *redlock.Lock, err error) {
-		source := node.SetOf(locker).Locks.(node.Permits[*redlock.Lock, redlock.LockOption])
-		permit, passOn, err = source.AcquirePermit(ctx, name, permits, opts...)
-		return permit, err
-	}
-	// The hand-over is part of the work, so that Shutdown waits for it.
-	return locker.DoWith(ctx, acquire, func(ctx context.Context, permit *redlock.Lock) error {
-		var passed atomic.Bool
-		handOver := func() {
-			_ = permit.Release(context.WithoutCancel(ctx)) // DoWith gets the same result, and reports it.
-			if !passed.Swap(true) {
-				passOn()
-			}
-		}
-		defer handOver()
-		defer context.AfterFunc(ctx, func() {
-			if errors.Is(permit.Err(), redlock.ErrReleased) { // fn has released the permit early.
-				handOver()
-			}
-		})()
-		return fn(ctx, permit)
-	}, opts...)
+	return locker.DoWith(ctx, func(ctx context.Context, opts ...redlock.LockOption) (*redlock.Lock, error) {
+		return Acquire(ctx, locker, name, permits, opts...)
+	}, fn, opts...)
+}
+
+// Acquire waits for one of the permits of a name, as [Do] does, and returns it. Give it back with
+// [redlock.Lock.Release], which wakes the next waiter.
+//
+// As with [redlock.Locker.Acquire], the permit ends before its TTL is over unless you renew it or
+// use [redlock.WithAutoRenew].
+func Acquire(ctx context.Context, locker *redlock.Locker, name string, permits int, opts ...redlock.LockOption) (*redlock.Lock, error) {
+	source := node.SetOf(locker).Locks.(node.Permits[*redlock.Lock, redlock.LockOption])
+	return source.AcquirePermit(ctx, name, permits, opts...)
+}
+
+// TryAcquire is [Acquire] without waiting. It returns [redlock.ErrTaken] if it finds no free permit,
+// or if callers that come at the same moment take those that it finds.
+func TryAcquire(ctx context.Context, locker *redlock.Locker, name string, permits int, opts ...redlock.LockOption) (*redlock.Lock, error) {
+	return Acquire(ctx, locker, name, permits, append(slices.Clip(opts), redlock.WithMaxWait(0), redlock.WithWaitForGuard(false))...)
 }

@@ -1,0 +1,269 @@
+package redlock
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/waiting"
+)
+
+// maxPermitTries is how many free permits a caller tries in a row, if no queue hands them out.
+const maxPermitTries = 4
+
+// applicant is the [seeker] of any permit of a semaphore.
+//
+// Callers rarely want the same permit, so each first tries the one that is most likely free, unless
+// others are known to wait. After that the callers of a process queue up, and their head waits in a
+// [permitPlace] by the rules of package waiting. Its turn is the offer of a permit. Where the head
+// of a lock would make an attempt without a turn, this one surveys the permits, and offers the free
+// ones to the whole queue.
+type applicant struct {
+	search    // its target has the caller's options, and the name of the last permit
+	semaphore *semaphore
+
+	turns   *turns // nil unless the caller is the head, and has waited at the nodes
+	slept   bool   // one of its sleeps as the head has run out
+	offered int    // the permit to try next, or 0
+
+	roundsEnd time.Duration // when the rounds of [WithMaxAttempts] are over
+	lastRound bool          // the latest attempt began after that
+
+	tried  map[int]*miss // why each permit that was tried is not ours
+	latest int           // the permit that was tried last
+}
+
+// acquirePermit implements [node.Permits].
+func (l *Locker) acquirePermit(ctx context.Context, name string, size int, opts []LockOption) (*Lock, error) {
+	t, err := l.begin(ctx, "acquire", []string{scripts.Permit(name, size)}, append(slices.Clip(opts), WithMinHold(0), config.Exclusive("a permit")))
+	if err != nil {
+		return nil, err
+	}
+	defer l.ops.Done()
+	a := &applicant{search: search{target: t, locker: l}, semaphore: l.semaphore(name, size), tried: map[int]*miss{}, latest: size}
+	a.seeker = a
+	k, m := a.seek(ctx)
+	for number, failed := range a.tried {
+		if number != a.latest {
+			_, _ = l.handOut(nil, a.targetOf(number), failed.err()) // This only tells the observer.
+		}
+	}
+	return l.handOut(k, a.targetOf(a.latest), m.err())
+}
+
+func (a *applicant) targetOf(number int) *target {
+	t := *a.target
+	t.names, t.keys = []string{scripts.Permit(a.semaphore.name, number)}, []string{a.semaphore.keyOf(number)}
+	t.permit = &permit{a.semaphore, number}
+	return &t
+}
+
+func (a *applicant) lineKey() localKey {
+	key := a.localKey()
+	key.keys, key.permits, key.rounds = a.semaphore.key, true, a.config.MaxAttempts > 0
+	return key
+}
+
+// selfWait returns a miss if ctx shows that the caller holds all permits.
+func (a *applicant) selfWait(ctx context.Context) (m *miss) {
+	for number := 1; number <= a.semaphore.size; number++ {
+		if m = a.locker.selfWait(ctx, a.targetOf(number)); m == nil {
+			break
+		}
+	}
+	return m
+}
+
+func (a *applicant) begin(ctx context.Context) {
+	a.roundsEnd = a.locker.now() + waiting.Rounds(a.config.MaxAttempts, max(a.config.MaxDelay, DefaultMinRetryDelay))
+	if !a.single && a.config.MaxAttempts != 1 && a.locker.queues.isContended(a.semaphore.key) {
+		a.awaitTurn(ctx, nil)
+	}
+}
+
+func (a *applicant) try(ctx context.Context) (*Lock, *miss) {
+	a.lastRound = a.single || a.config.MaxAttempts > 0 && a.locker.now() >= a.roundsEnd
+	if number := a.offered; number != 0 {
+		a.offered = 0
+		return a.tryOffer(ctx, number)
+	}
+	if a.isHead && !a.lacksQuorum() {
+		return a.tryFree(ctx)
+	}
+	if a.isHead {
+		a.line.place.withdraw() // An offer would be wasted on this process.
+	}
+	limit := ctx
+	if a.last == nil && a.turns == nil {
+		limit = a.caller // WithMaxWait does not cut the first attempt short; see semaphore.Do.
+	}
+	k, m := a.tryPermit(limit, a.semaphore.guess())
+	if m != nil && (m.fatal || m.is(ErrTaken) && a.lastRound) { // A failure may be about one key, which holds other data.
+		return a.tryFree(ctx)
+	}
+	return k, m
+}
+
+// lacksQuorum reports whether the latest attempt in the caller's line has found no quorum. A survey
+// would not tell whether that is over, since nodes that grant nothing may still answer it.
+func (a *applicant) lacksQuorum() bool {
+	last := a.line.last.Load()
+	return last != nil && last.is(ErrNoQuorum)
+}
+
+func (a *applicant) tryPermit(ctx context.Context, number int) (k *Lock, m *miss) {
+	a.semaphore.setUsed(number, true)
+	defer func() { a.semaphore.setUsed(number, k != nil) }()
+	k, m = a.locker.attempt(ctx, a.targetOf(number))
+	a.tried[number], a.latest = m, number
+	return k, m
+}
+
+// tryOffer tries a permit that is claimed for this process, and passes it on if the caller gives up.
+func (a *applicant) tryOffer(ctx context.Context, number int) (*Lock, *miss) {
+	k, m := a.tryPermit(ctx, number)
+	if m != nil && m.Ended != nil {
+		a.semaphore.passOn(number)
+	}
+	return k, m
+}
+
+// tryFree surveys the permits, and tries one that is free unless it is another waiter's turn.
+func (a *applicant) tryFree(ctx context.Context) (k *Lock, m *miss) {
+	began := a.locker.now()
+	found := a.semaphore.survey(ctx)
+	switch {
+	case found.taken:
+		return nil, a.allTaken(found.expiry)
+	case a.isOver(ctx):
+		m = a.locker.nothingSent("acquire", a.names)
+		m.Outcome, m.Ended, m.took = ErrClosed, lockctx.Ended(ctx), a.locker.now()-began
+		if m.Ended != nil {
+			m.Outcome = nil
+		}
+		return nil, m
+	case found.free == nil:
+		return a.tryPermit(ctx, a.semaphore.guess()) // It finds out what is wrong.
+	case a.isHead:
+		place := a.line.place
+		claim := place.distribute(ctx, found.free, a.locker.localQueues.length(a.line))
+		if number := place.nextOffer(); number != 0 {
+			return a.tryOffer(ctx, number)
+		}
+		return nil, a.allTaken(cmp.Or(claim, found.expiry))
+	}
+	for _, number := range found.free[:min(len(found.free), maxPermitTries)] {
+		if k, m = a.tryPermit(ctx, number); m == nil || !m.is(ErrTaken) {
+			break
+		}
+	}
+	return k, m
+}
+
+// allTaken returns the miss of a caller for which no permit is free, and none may be before so long.
+// It describes the permit that was tried last, if others hold that.
+func (a *applicant) allTaken(until time.Duration) *miss {
+	m := *a.locker.heldByOthers(a.target, a.names, 0)
+	if tried := a.tried[a.latest]; tried != nil && tried.is(ErrTaken) {
+		m = *tried
+	}
+	m.surveyed = until
+	return &m
+}
+
+func (a *applicant) isLast(attempt int, m *miss) bool {
+	return a.lastRound || !m.is(ErrTaken) && attempt >= a.config.MaxAttempts
+}
+
+// awaitTurn takes no miss before the first attempt.
+func (a *applicant) awaitTurn(ctx context.Context, m *miss) {
+	if a.config.MaxAttempts > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, a.roundsEnd-a.locker.now())
+		defer cancel()
+	}
+	e := waiting.Event{Kind: waiting.Yielded}
+	if m != nil {
+		e = refusedEvent(m)
+	}
+	if !a.isHead {
+		if !a.queueUp(ctx, a.lineKey()) {
+			return
+		}
+		if a.line.place == nil {
+			a.line.place = a.semaphore.newPlace()
+		}
+		a.line.last.CompareAndSwap(nil, m)
+		if a.lacksQuorum() {
+			return
+		}
+	}
+	place := a.line.place
+	if a.turns == nil {
+		a.turns = a.newTurns(a, place.waiter)
+	}
+	if a.offered = place.nextOffer(); a.offered == 0 {
+		a.turns.await(ctx, a.semaphore.key, e)
+	}
+	// The callers behind the head try the other offers at the same time.
+	if a.offered != 0 && place.hasOffers() {
+		a.resign()
+	}
+}
+
+func (a *applicant) join(node int, waited, _ time.Duration, recheck bool) bool {
+	return a.line.place.join(node, waited, a.locker.localQueues.length(a.line), recheck)
+}
+
+func (a *applicant) nextEvent(ctx context.Context, timeout <-chan time.Time) (waiting.Event, bool) {
+	place := a.line.place
+	select {
+	case a.offered = <-place.offers:
+	case <-place.looks:
+	case e := <-place.waiter.events:
+		if e.Kind == waiting.Joined {
+			a.joined(e.Place)
+		}
+		return e, true
+	case <-timeout:
+		a.slept = true
+		return waiting.Event{Kind: waiting.TimedOut}, true
+	case <-ctx.Done():
+	case <-a.locker.ops.Closing.Done():
+	}
+	return waiting.Event{}, false
+}
+
+func (a *applicant) joined(p waiting.Place) {
+	if last := a.line.last.Load(); last == nil || !last.is(ErrTaken) {
+		a.line.note(a.allTaken(0), a.locker.now()) // This is for callers that give up before an attempt.
+	}
+	a.line.asking.Store(0)
+	if p.Ahead == 0 && a.slept {
+		a.line.place.awaitAsLock(a.locker.now() - a.asked)
+	}
+}
+
+// resign lets the next caller be the head, if this one is.
+func (a *applicant) resign() {
+	if a.isHead {
+		a.line.place.leaveLockQueue()
+	}
+	a.stepAside(a.lineKey())
+	a.turns, a.slept = nil, false
+}
+
+func (a *applicant) leave(k *Lock) {
+	if k != nil && a.isHead {
+		a.line.note(a.allTaken(0), a.locker.now())
+	}
+	a.resign()
+	if a.offered != 0 {
+		a.semaphore.passOn(a.offered)
+		a.offered = 0
+	}
+}

@@ -1,0 +1,184 @@
+package redlock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// report has the fields of a [QuorumError] without its methods, so that a miss is no error.
+type report QuorumError
+
+// miss is why a caller has not got a lock. Callers in one process share it, so it does not change
+// once it has been returned. Each of them gets an error of its own from err.
+type miss struct {
+	report
+
+	abort error // what err returns instead, if the cause is not with the nodes
+
+	took          time.Duration // the attempt
+	surveyed      time.Duration // set if a survey has found that no permit can be free for so long
+	busy          []string      // names to queue for: each keeps a quorum from being free, unless only all of Held do
+	pauseEnd      time.Duration // on the clock of the Locker
+	fatal         bool          // so many nodes fail for good that trying again is pointless
+	slotMoves     bool          // a quorum could vote if a cluster were not moving the slot
+	foreignHolder bool          // the holder whose TTL is given uses another library, which wakes nobody
+}
+
+// err returns nil for a nil miss.
+func (m *miss) err() error {
+	switch {
+	case m == nil:
+		return nil
+	case m.abort != nil:
+		return m.abort
+	}
+	e := QuorumError(m.report)
+	e.Names, e.Held, e.Nodes = slices.Clone(e.Names), slices.Clone(e.Held), slices.Clone(e.Nodes)
+	return &e
+}
+
+// is reports whether this is the outcome. errors.Is would also look at the errors of the nodes.
+func (m *miss) is(outcome error) bool { return m.Outcome == outcome } //nolint:errorlint // see above
+
+// paused reports whether the nodes are healthy, and only ask the caller to wait: for the failover
+// guard, or until a slot has moved.
+func (m *miss) paused() bool { return m.Pause > 0 || m.slotMoves }
+
+func (m *miss) isOutage() bool { return m.is(ErrNoQuorum) && !m.paused() }
+
+// quorumReplied reports whether a quorum of nodes has granted or refused.
+func (m *miss) quorumReplied() bool { return m.Granted+m.Refused >= m.Quorum }
+
+// asOutage returns a copy that puts the failure down to nodes that hang.
+func (m *miss) asOutage() *miss {
+	c := *m
+	c.Outcome, c.Detail = ErrNoQuorum, "too few had replied by the deadline"
+	return &c
+}
+
+// endedBy returns a copy that also says why the caller's context has ended.
+func (m *miss) endedBy(ended error) *miss {
+	c := *m
+	c.Ended = ended
+	return &c
+}
+
+// nothingSent is the miss of an operation that has learnt nothing from the nodes.
+func (l *Locker) nothingSent(op string, names []string) *miss {
+	return &miss{report: report{Op: op, Names: names, Quorum: lease.Quorum(len(l.nodes))}}
+}
+
+// heldByOthers is the miss of a caller that knows without an attempt that others hold the names or
+// come first.
+func (l *Locker) heldByOthers(t *target, held []string, left time.Duration) *miss {
+	m := l.nothingSent("acquire", t.names)
+	m.Outcome, m.Held, m.TTL = ErrTaken, held, left
+	return m
+}
+
+// selfWait returns a miss if ctx ends with a lock of this Locker on one of the names. The wait
+// would then end before the name is free. The miss matches what waiting would have led to.
+func (l *Locker) selfWait(ctx context.Context, t *target) *miss {
+	for lock := range lockctx.EndsWith(ctx) {
+		k := lock.(*Lock)
+		own := slices.DeleteFunc(k.Names(), func(name string) bool { return !slices.Contains(t.names, name) })
+		if k.locker != l || len(own) == 0 {
+			continue
+		}
+		m := l.heldByOthers(t, own, 0)
+		m.Owner, m.Detail = k.Owner(), "the caller would wait for its own lock, and locks are not reentrant"
+		if t.config.MaxWait < config.Unlimited {
+			m.Ended = context.DeadlineExceeded
+		}
+		return m
+	}
+	return nil
+}
+
+// failure describes a request that did not go well. The caller sets the outcome.
+func (r *request) failure() *miss {
+	r.lock.mu.Lock()
+	defer r.lock.mu.Unlock()
+	return r.failureLocked(nil)
+}
+
+func (r *request) failureLocked(outcome error) *miss {
+	t := r.tallyLocked()
+	m := &miss{report: report{
+		Op: r.op, Names: r.lock.names, Quorum: t.Quorum(), Granted: t.Granted, Refused: t.Refused, Nodes: r.votesLocked(), Outcome: outcome,
+	}}
+	permanent, moving := 0, 0
+	for _, n := range m.Nodes {
+		if n.Vote == VoteFailed || n.Vote == VoteUnknown {
+			m.Failed++
+		}
+		if pool.Permanent(n.Err) {
+			permanent++
+		}
+		if refusal.Of(n.Err).SlotIsMoving() {
+			moving++
+		}
+	}
+	m.fatal = permanent > t.Nodes-t.Quorum()
+	m.slotMoves = moving > 0 && m.Failed-moving <= t.Nodes-t.Quorum()
+	m.describePause(r.lock.now)
+	m.describeHolders(r.refusals, t.Outstanding())
+	return m
+}
+
+// describePause sets m.Pause if the end of the failover guard's pause would end the outage.
+func (m *miss) describePause(now time.Duration) {
+	var pauses []time.Duration
+	for _, n := range m.Nodes {
+		if paused := (*pool.PausedError)(nil); errors.As(n.Err, &paused) {
+			pauses = append(pauses, paused.Left)
+		}
+	}
+	slices.Sort(pauses)
+	if lacking := m.Failed - (len(m.Nodes) - m.Quorum); lacking > 0 && lacking <= len(pauses) {
+		m.Pause = pauses[lacking-1]
+		m.pauseEnd = now + m.Pause
+	}
+}
+
+// describeHolders adds what refusals say of the holders. pending is the number of missing votes.
+func (m *miss) describeHolders(refusals []scripts.Acquired, pending int) {
+	if len(refusals) == 0 {
+		return
+	}
+	for _, refusal := range refusals {
+		m.Readers, m.WriterWaits = m.Readers || refusal.Shared, m.WriterWaits || refusal.Barred
+		for _, name := range refusal.Held {
+			m.Held = append(m.Held, m.Names[name])
+		}
+	}
+	slices.Sort(m.Held)
+	for i := range m.Held { // sorted: so many equal neighbours leave no quorum free
+		if most := i + len(m.Nodes) - m.Quorum; most < len(m.Held) && m.Held[i] == m.Held[most] {
+			m.busy = append(m.busy, m.Held[i])
+		}
+	}
+	m.Held, m.busy = slices.Compact(m.Held), slices.Compact(m.busy)
+	// The TTL is that of the last key that must end before a quorum is free, if all pending nodes grant.
+	slices.SortFunc(refusals, func(a, b scripts.Acquired) int { return cmp.Compare(a.Wait, b.Wait) })
+	end := max(1, m.Quorum-m.Granted-pending)
+	last := refusals[min(end, len(refusals))-1]
+	m.TTL, m.foreignHolder = last.Wait, last.Foreign
+	if m.busy == nil {
+		m.busy = []string{m.Names[last.Held[0]]}
+	}
+	if token.CheckOwner(last.Owner) == nil { // other clients can write what looks like a token
+		m.Owner = last.Owner
+	}
+}
