@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -92,7 +91,7 @@ func (a *applicant) try(ctx context.Context) (*Lock, *miss) {
 		return a.tryOffer(ctx, number)
 	}
 	if a.isHead && !a.lacksQuorum() {
-		return a.tryFree(ctx)
+		return a.tryNextOffer(ctx)
 	}
 	if a.isHead {
 		a.line.place.withdraw() // An offer would be wasted on this process.
@@ -132,29 +131,30 @@ func (a *applicant) tryOffer(ctx context.Context, number int) (*Lock, *miss) {
 	return k, m
 }
 
-// tryFree surveys the permits, and tries one that is free unless it is another waiter's turn.
+// tryNextOffer has the permits surveyed and handed out, and tries the first that comes our way. That
+// may be one whose release has crossed the survey: its claim does not last until the survey is over.
+func (a *applicant) tryNextOffer(ctx context.Context) (*Lock, *miss) {
+	place, began := a.line.place, a.locker.now()
+	var found survey
+	select {
+	case number := <-place.offers:
+		return a.tryOffer(ctx, number)
+	case found = <-place.look(a.locker.localQueues.length(a.line)):
+	case <-ctx.Done():
+	case <-a.locker.ops.Closing.Done():
+	}
+	if number := place.nextOffer(); number != 0 {
+		return a.tryOffer(ctx, number)
+	}
+	return a.explain(ctx, found, began)
+}
+
+// tryFree surveys the permits, and tries some that are free, whoever's turn it is.
 func (a *applicant) tryFree(ctx context.Context) (k *Lock, m *miss) {
 	began := a.locker.now()
 	found := a.semaphore.survey(ctx)
-	switch {
-	case found.taken:
-		return nil, a.allTaken(found.expiry)
-	case a.isOver(ctx):
-		m = a.locker.nothingSent("acquire", a.names)
-		m.Outcome, m.Ended, m.took = ErrClosed, lockctx.Ended(ctx), a.locker.now()-began
-		if m.Ended != nil {
-			m.Outcome = nil
-		}
-		return nil, m
-	case found.free == nil:
-		return a.tryPermit(ctx, a.semaphore.guess()) // It finds out what is wrong.
-	case a.isHead:
-		place := a.line.place
-		claim := place.distribute(ctx, found.free, a.locker.localQueues.length(a.line))
-		if number := place.nextOffer(); number != 0 {
-			return a.tryOffer(ctx, number)
-		}
-		return nil, a.allTaken(cmp.Or(claim, found.expiry))
+	if found.free == nil {
+		return a.explain(ctx, found, began)
 	}
 	for _, number := range found.free[:min(len(found.free), maxPermitTries)] {
 		if k, m = a.tryPermit(ctx, number); m == nil || !m.is(ErrTaken) {
@@ -162,6 +162,22 @@ func (a *applicant) tryFree(ctx context.Context) (k *Lock, m *miss) {
 		}
 	}
 	return k, m
+}
+
+// explain returns why a survey has left the caller without a permit to try. If the nodes have not
+// told, an attempt finds out what is wrong with them.
+func (a *applicant) explain(ctx context.Context, found survey, began time.Duration) (*Lock, *miss) {
+	switch ended := lockctx.Ended(ctx); {
+	case found.taken, found.free != nil:
+		return nil, a.allTaken(found.expiry)
+	case ended != nil:
+		m := a.locker.nothingSent("acquire", a.names)
+		m.Ended, m.took = ended, a.locker.now()-began
+		return nil, m
+	case a.locker.isClosed():
+		return nil, &miss{abort: ErrClosed}
+	}
+	return a.tryPermit(ctx, a.semaphore.guess())
 }
 
 // allTaken returns the miss of a caller for which no permit is free, and none may be before so long.

@@ -1,7 +1,7 @@
 package redlock
 
 import (
-	"context"
+	"cmp"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -26,6 +26,7 @@ type permitPlace struct {
 	offers    chan int      // the permits that are claimed for this process
 	looks     chan struct{} // has a value if the queue's node has asked the head to survey the permits
 	askedAt   time.Duration // when a join last said that the head is ready for that
+	ended     atomic.Bool   // the local queue is empty
 
 	asLock *waiter      // its place in the queue of one permit; nil until it needs one
 	wanted atomic.Int32 // the number of that permit
@@ -57,6 +58,12 @@ func (p *permitPlace) receive(number int) {
 		default:
 		}
 	}
+	if ops := p.semaphore.locker.ops; p.ended.Load() && ops.Enter() {
+		go func() { // A listener must not send.
+			defer ops.Done()
+			p.passOn()
+		}()
+	}
 }
 
 func (p *permitPlace) hasOffers() bool { return len(p.offers) > 0 }
@@ -86,20 +93,31 @@ func (p *permitPlace) join(node int, waited time.Duration, callers int, recheck 
 	return true
 }
 
-// distribute hands free permits to the first waiters, which may be our own callers. It returns when
-// the first claim of another process ends, or 0. Without a queue, our callers get them.
-func (p *permitPlace) distribute(ctx context.Context, free []int, callers int) (claim time.Duration) {
-	s, w := p.semaphore, p.waiter
-	own := free[:min(len(free), callers)]
-	if w.key != "" {
-		if reply, err := scripts.ParseOffered(s.ask(ctx, w.node, scripts.OfferPermits(s.key, w.member, free)).Reply); err == nil {
-			own, claim = reply.Own, reply.Coming
+// look surveys the permits in the background, and offers the free ones to the first waiters, which
+// may be our own callers. Without a queue, our callers get them. It goes on if the head does not wait
+// for the result, because the waiters behind it rely on that.
+func (p *permitPlace) look(callers int) <-chan survey {
+	s, l, result := p.semaphore, p.semaphore.locker, make(chan survey, 1)
+	if !l.ops.Enter() {
+		return nil
+	}
+	queued, node, member := p.waiter.key != "", p.waiter.node, p.waiter.member
+	go func() {
+		defer l.ops.Done()
+		found := s.survey(l.ops.Closing)
+		own := found.free[:min(len(found.free), callers)]
+		if queued && len(own) > 0 {
+			r := s.ask(l.ops.Closing, node, scripts.OfferPermits(s.key, member, found.free))
+			if reply, err := scripts.ParseOffered(r.Reply); err == nil {
+				own, found.expiry = reply.Own, min(found.expiry, cmp.Or(reply.Coming, found.expiry))
+			}
 		}
-	}
-	for _, number := range own {
-		p.receive(number)
-	}
-	return claim
+		for _, number := range own {
+			p.receive(number)
+		}
+		result <- found
+	}()
+	return result
 }
 
 // awaitAsLock also waits for one permit in its own queue. Older versions and callers that lock a
@@ -136,18 +154,19 @@ func (p *permitPlace) withdraw() {
 // listens a little longer.
 func (p *permitPlace) end() {
 	s := p.semaphore
-	passOn := func() {
-		for p.hasOffers() {
-			s.passOn(<-p.offers)
-		}
-	}
 	p.withdraw()
-	passOn()
+	p.ended.Store(true)
+	p.passOn()
 	time.AfterFunc(s.patience(p.waiter.node), func() {
 		s.locker.wakeups.forget(p.waiter.number)
 		if p.asLock != nil {
 			s.locker.wakeups.forget(p.asLock.number)
 		}
-		passOn()
 	})
+}
+
+func (p *permitPlace) passOn() {
+	for number := p.nextOffer(); number != 0; number = p.nextOffer() {
+		p.semaphore.passOn(number)
+	}
 }

@@ -15,7 +15,7 @@ import (
 // survey is what the nodes say about all permits of a semaphore.
 type survey struct {
 	free   []int         // the permits that are free on a quorum, in random order
-	expiry time.Duration // the shortest TTL of a holder
+	expiry time.Duration // the shortest TTL of a holder, or what is left of a claim
 	taken  bool          // none is free, and holders are the reason for that
 }
 

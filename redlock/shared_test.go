@@ -280,3 +280,31 @@ func TestWhatCannotBeSharedIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedReadersDoNotKeepAWriterOffANode(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 3)
+		writer, readers := harness.NewLocker(t, c), harness.NewLocker(t, c)
+		k := harness.Acquired(t, writer, job, redlock.WithAutoRenew(true))
+		synctest.Wait()
+		for _, slow := range []int{0, 1} { // So the attempts of the readers overlap at the third node.
+			c.Node(slow).SetReplyDelay(60 * time.Millisecond)
+		}
+		var all sync.WaitGroup
+		ctx, cancel := context.WithCancel(t.Context())
+		all.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(25 * time.Millisecond) {
+				all.Go(func() { _, _ = readers.TryAcquire(ctx, job, asReader) })
+			}
+		})
+		c.Node(2).Delete(job)
+		time.Sleep(redlock.DefaultTTL / 2)
+		harness.RequireHolders(t, c, k, 3)
+
+		cancel()
+		all.Wait()
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(time.Second)
+		assert.Empty(t, c.Node(2).Keys(), "the release lifts the bar")
+	})
+}

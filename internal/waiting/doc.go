@@ -26,9 +26,11 @@
 //     waiters ahead may have given up. Behind readers a writer keeps rechecking wherever it
 //     stands, because a release can shorten the TTL to that of a reader that has crashed.
 //  7. split: A waiter that may have split the votes retries after a few round trips, with jitter
-//     and backoff. Nobody may hold the lock, and then no release will come.
+//     and backoff. Nobody may hold the lock, and then no release will come. If its vote may
+//     have hidden a release from the queue, it rechecks after the claim that keeps it from waking.
 //  8. follow: A waiter leaves a node that the holder keeps lacking. The holder may be cut off from
-//     that node, and would never wake anybody there.
+//     that node, and would never wake anybody there. Behind readers it stays, or others that queue
+//     there would get turns, and pass its bar.
 //  9. poll: A waiter that cannot be woken retries at its retry delay, as when the holder uses
 //     another library.
 //  10. rejoin: A waiter joins again if its place may be lost, and makes an attempt if the node does

@@ -132,7 +132,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
 	free, split := p.TTL == 0, w.splitDelay > 0
-	lacking := split && free && w.refusal.ByQuorum && !w.refusal.Refused.Has(w.node)
+	lacking := split && free && w.refusal.ByQuorum && !w.refusal.Shared && !w.refusal.Refused.Has(w.node)
 	switch {
 	case lacking && w.refusedAt-w.splitAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
@@ -147,7 +147,11 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case v.Now-w.progressAt >= maxBackoff: // recheck
 		return Step{Do: Try}
 	case free && p.Ahead == 0 && p.Claim > 0 && w.capToDeadline(v, afterClaim) == afterClaim: // claim
+		return w.sleep(v, max(min(p.Claim, maxBackoff)+time.Millisecond, v.MinSleep), Join)
+	case free && p.Ahead == 0 && w.refusal.Barred && !v.PollOnly: // bar: only a turn would let it in
 		return w.sleep(v, afterClaim, Join)
+	case free && p.Ahead > 0 && !p.WokeHead && w.mayHaveHiddenRelease(v): // split
+		return w.sleep(v, max(v.ClaimWindow, v.MinSleep), Join)
 	case free && p.Ahead == 0, v.PollOnly && !w.tried: // yield, but leave time for an attempt
 		return w.sleep(v, w.capToDeadline(v, afterClaim), Try)
 	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
@@ -167,6 +171,12 @@ func (w *Waiter) joined(p Place, v View) Step {
 	}
 	expiry := w.untilExpiry(p, v) + w.stagger(p, expiryStep)
 	return w.sleep(v, max(min(w.backoff(v)+stagger, expiry), v.MinSleep), Join)
+}
+
+// mayHaveHiddenRelease reports whether the waiter has just had the vote of the queue's node. A
+// release that has met that vote has woken nobody, and neither does the cleanup of a defeat.
+func (w *Waiter) mayHaveHiddenRelease(v View) bool {
+	return w.tried && !w.refusal.Refused.Has(w.node) && v.Now-w.refusedAt <= 2*v.ClaimWindow
 }
 
 // withoutQueue returns the sleep of a waiter that has no place.

@@ -2,6 +2,7 @@ package semaphore_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -41,4 +42,35 @@ func ExampleDo() {
 	// worker 1 calls the service
 	// worker 2 calls the service
 	// worker 3 calls the service
+}
+
+// A permit can outlast the function that has acquired it.
+func ExampleTryAcquire() {
+	cluster, err := redlocktest.New(3)
+	if err != nil {
+		panic(err)
+	}
+	defer cluster.Close()
+	locker, err := redlock.New(cluster.Addrs())
+	if err != nil {
+		panic(err)
+	}
+	defer func() { _ = locker.Close() }()
+
+	ctx := context.Background()
+	for range 3 {
+		permit, err := semaphore.TryAcquire(ctx, locker, "uploads", 2, redlock.WithAutoRenew(true))
+		if errors.Is(err, redlock.ErrTaken) {
+			fmt.Println("too many uploads")
+			continue
+		} else if err != nil {
+			panic(err)
+		}
+		defer func() { _ = permit.Release(ctx) }()
+		fmt.Println("uploading")
+	}
+	// Output:
+	// uploading
+	// uploading
+	// too many uploads
 }

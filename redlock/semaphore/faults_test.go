@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -27,18 +26,10 @@ func TestAWaiterDoesNotStarveBehindManyFrozenOnes(t *testing.T) {
 		go func() { ended <- semaphore.Do(t.Context(), l, "s", 1, working(0), redlock.WithMaxWait(40*time.Second)) }()
 		time.Sleep(time.Second)
 
-		pipe, err := c.Dial(t.Context(), "tcp", c.Node(0).Addr())
-		require.NoError(t, err)
-		conn := redis.NewConn(pipe, 0, 0)
-		defer func() { assert.NoError(t, conn.Close()) }()
-		queues, err := redis.Strings(conn.Do("KEYS", "redlock:queue:*s/1..*"))
-		require.NoError(t, err)
-		require.Len(t, queues, 1)
-		waiters, err := redis.Strings(conn.Do("ZRANGE", queues[0], 0, 0))
-		require.NoError(t, err)
-		process, _, _ := strings.Cut(waiters[0], " ")
+		conn := connect(t, c)
+		process, _, _ := strings.Cut(waitersOf(t, c, "s/1..1")[0], " ")
 		for i := range 50 { // These waiters have a subscription, but ignore their wake-ups.
-			_, err := conn.Do("ZADD", queues[0], i, fmt.Sprintf("%s %d 50", process, 1000+i))
+			_, err := conn.Do("ZADD", "redlock:queue:s/1..1", i, fmt.Sprintf("%s %d 50", process, 1000+i))
 			require.NoError(t, err)
 		}
 		require.NoError(t, <-ended)

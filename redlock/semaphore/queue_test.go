@@ -205,3 +205,54 @@ func TestTheLastOfAThousandPermitsIsFoundAndHandedOverOnACluster(t *testing.T) {
 		require.NoError(t, <-next)
 	}
 }
+
+func TestTheCallersOfAProcessShareOnePlaceAndAreServedTogether(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		const permits = 20
+		c := harness.NewCluster(t, 1)
+		holder, l := harness.NewLocker(t, c), harness.NewLocker(t, c)
+		var all sync.WaitGroup
+		for range permits {
+			all.Go(func() { assert.NoError(t, semaphore.Do(t.Context(), holder, "s", permits, working(10*time.Second))) })
+		}
+		synctest.Wait()
+		c.Node(0).SetReplyDelay(10 * time.Millisecond)
+		for range permits {
+			all.Go(func() { assert.NoError(t, semaphore.Do(t.Context(), l, "s", permits, working(time.Second))) })
+		}
+		time.Sleep(9 * time.Second)
+		assert.Len(t, waitersOf(t, c, "s/1..20"), 1)
+		assert.Less(t, harness.Took(all.Wait), 2*time.Second+100*time.Millisecond, "one by one would take a round trip for each")
+	})
+}
+
+func TestCallersBehindOthersSpendTheirRoundsAtTheSameTime(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		l := harness.NewLocker(t, harness.NewCluster(t, 1))
+		harness.Acquired(t, l, "s/1", redlock.WithTTL(time.Hour))
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				harness.RequireOutcome(t, semaphore.Do(t.Context(), l, "s", 1, nil, redlock.WithMaxAttempts(3)), redlock.ErrTaken)
+			})
+		}
+		assert.Equal(t, 3*redlock.DefaultMaxRetryDelay, harness.Took(all.Wait))
+	})
+}
+
+// connect returns a connection to the first node.
+func connect(t *testing.T, c *redlocktest.Cluster) redis.Conn {
+	t.Helper()
+	pipe, err := c.Dial(t.Context(), "tcp", c.Node(0).Addr())
+	require.NoError(t, err)
+	conn := redis.NewConn(pipe, 0, 0)
+	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
+	return conn
+}
+
+func waitersOf(t *testing.T, c *redlocktest.Cluster, key string) []string {
+	t.Helper()
+	waiters, err := redis.Strings(connect(t, c).Do("ZRANGE", "redlock:queue:"+key, 0, -1))
+	require.NoError(t, err)
+	return waiters
+}

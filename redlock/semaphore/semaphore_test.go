@@ -187,3 +187,28 @@ func TestNestedCallsTakeOtherPermitsUntilTheCallerHasAll(t *testing.T) {
 		assert.ElementsMatch(t, []string{"s/1", "s/2", "s/3"}, held)
 	})
 }
+
+func TestAPermitCanBeAcquiredAndReleasedLater(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 3)
+		l, other := harness.NewLocker(t, c, redlock.WithTTL(time.Hour)), harness.NewLocker(t, c)
+		first, err := semaphore.Acquire(t.Context(), l, "s", 2)
+		require.NoError(t, err)
+		second, err := semaphore.TryAcquire(t.Context(), l, "s", 2)
+		require.NoError(t, err)
+		assert.ElementsMatch(t, []string{"s/1", "s/2"}, []string{first.Name(), second.Name()})
+		require.Zero(t, harness.Took(func() {
+			_, err := semaphore.TryAcquire(t.Context(), other, "s", 2, redlock.WithMaxWait(time.Hour))
+			harness.RequireOutcome(t, err, redlock.ErrTaken)
+		}))
+
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		time.AfterFunc(time.Minute, func() { _ = first.Release(ended) }) // It wakes the waiter all the same.
+		assert.Equal(t, time.Minute, harness.Took(func() {
+			permit, err := semaphore.Acquire(t.Context(), other, "s", 2)
+			require.NoError(t, err)
+			assert.Equal(t, first.Name(), permit.Name())
+		}))
+	})
+}

@@ -112,7 +112,7 @@ for i = 3, #ARGV do
     if more > 0 then
       redis.call('ZADD', queue, now + i, waiter)
       redis.call('ZADD', claims, 1 - more, 'more ' .. waiter)
-      redis.call('ZADD', claims, 'NX', -till, 'turn ' .. waiter)
+      if score('turn ' .. waiter) == 0 then note('turn ' .. waiter, -till, '10000') end
     else
       drop(waiter)
     end
