@@ -96,15 +96,19 @@ func (a *applicant) try(ctx context.Context) (*Lock, *miss) {
 	if a.isHead {
 		a.line.place.withdraw() // An offer would be wasted on this process.
 	}
-	limit := ctx
-	if a.last == nil && a.turns == nil {
-		limit = a.caller // WithMaxWait does not cut the first attempt short; see semaphore.Do.
-	}
-	k, m := a.tryPermit(limit, a.semaphore.guess())
+	k, m := a.tryPermit(a.limitOfGuess(ctx), a.semaphore.guess())
 	if m != nil && (m.fatal || m.is(ErrTaken) && a.lastRound) { // A failure may be about one key, which holds other data.
 		return a.tryFree(ctx)
 	}
 	return k, m
+}
+
+// limitOfGuess keeps [WithMaxWait] from cutting the first attempt short, as semaphore.Do promises.
+func (a *applicant) limitOfGuess(ctx context.Context) context.Context {
+	if a.last == nil && a.turns == nil {
+		return a.caller
+	}
+	return ctx
 }
 
 // lacksQuorum reports whether the latest attempt in the caller's line has found no quorum. A survey
@@ -242,7 +246,7 @@ func (a *applicant) nextEvent(ctx context.Context, timeout <-chan time.Time) (wa
 	case <-place.looks:
 	case e := <-place.waiter.events:
 		if e.Kind == waiting.Joined {
-			a.joined(e.Place)
+			a.joined(e.Place) //nolint:contextcheck // A subscription outlives this call.
 		}
 		return e, true
 	case <-timeout:

@@ -217,7 +217,8 @@ func TestCheckReportsFindingsAndFailsOnErrors(t *testing.T) {
 	assert.Empty(t, errs)
 	assert.Regexp(t, `(?m)^warning: persistence\n(  127.0.0.1:\d+  no append-only file.*\n){3}  endangers .*\n  to fix it, .*\n`, out)
 	assert.Regexp(t, `^(127.0.0.1:\d+  replies within .*, Redis .*\n){3}\n`, out)
-	assert.Regexp(t, `\n\n0 errors, \d+ warnings?, 0 infos\n\nverdict.*\n.*server +yes\n(.* no\n){3}.*full +yes\nwhat would help most: use WithFailoverGuard.*\n$`, out)
+	assert.Regexp(t, `\n\n0 errors, \d+ warnings?, 0 infos\n\nverdict.*\n.*server +yes\n.* no\n.* yes \(no node has a replica\)\n.* no\n.*full +yes\n`+
+		`what would help most: use WithRestartGuard.*\n  command:  --restart-guard 30s\n  Go:       redlock.WithRestartGuard\(30\*time.Second\)\n$`, out)
 
 	cluster.Node(1).Stop()
 	status, out, _ = program(t.Context(), env, "check")
@@ -230,6 +231,17 @@ func TestCheckReportsFindingsAndFailsOnErrors(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(out), &report))
 	assert.Equal(t, "error", report.Worst)
 	golden(t, "check.json", out, "error", "ok", "reach")
+}
+
+func TestCheckShowsMembersAndAdviceToPeopleAndPrograms(t *testing.T) {
+	report := &admin.Report{
+		Members: []admin.Member{{Node: "group", Addr: "s:1", Role: admin.RoleSentinel, State: admin.MemberDown, Seen: "\x1b[2J"}},
+		Verdict: admin.Verdict{Advice: "a", AdviceFlags: "b", AdviceGo: "c", NoReplicas: true},
+	}
+	assert.Contains(t, reportText(report), "members of group:\n  sentinel  s:1  down  \\x1b[2J\n")
+	var out strings.Builder
+	require.NoError(t, writeJSON(&out, describeReport(report)))
+	golden(t, "check_members.json", out.String(), "sentinel", "down")
 }
 
 func TestStrictCheckFailsOnWarnings(t *testing.T) {

@@ -41,12 +41,12 @@ func Sweeps(held, window time.Duration, random Random) bool {
 // Rounds returns how long the sleeps between so many attempts of a head take, if the first one
 // takes first.
 func Rounds(attempts int, first time.Duration) (total time.Duration) {
-	const doublings, century = 16, 100 * 365 * 24 * time.Hour
+	const doublings, most = 16, 1 << 30 // So many sleeps last for more than a century, and do not overflow.
 	sleeps := max(attempts-1, 0)
 	for i := range min(sleeps, doublings) {
 		total += min(doubled(first, i), maxBackoff)
 	}
-	return total + min(time.Duration(max(sleeps-doublings, 0)), century/maxBackoff)*maxBackoff
+	return total + time.Duration(min(max(sleeps-doublings, 0), most))*maxBackoff
 }
 
 // doubled returns d, doubled n times. It cannot overflow.
