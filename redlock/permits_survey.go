@@ -15,7 +15,7 @@ import (
 // survey is what the nodes say about all permits of a semaphore.
 type survey struct {
 	free   []int         // the permits that are free on a quorum, in random order
-	expiry time.Duration // the shortest TTL of a holder
+	expiry time.Duration // the shortest TTL of a holder, or what is left of a claim
 	taken  bool          // none is free, and holders are the reason for that
 }
 
@@ -34,7 +34,7 @@ func (s *semaphore) survey(ctx context.Context) survey {
 	l := s.locker
 	keys := make([]string, s.size)
 	for i := range keys {
-		keys[i] = scripts.Permit(l.config.KeyPrefix+s.name, i+1)
+		keys[i] = s.keyOf(i + 1)
 	}
 	replies := make(chan *surveyed, len(l.nodes)*(1+s.size))
 	ask := func(node, batch int) {

@@ -38,5 +38,16 @@ func Sweeps(held, window time.Duration, random Random) bool {
 	return held > window || random(sweepOneIn) == 0
 }
 
+// Rounds returns how long the sleeps between so many attempts of a head take, if the first one
+// takes first.
+func Rounds(attempts int, first time.Duration) (total time.Duration) {
+	const doublings, most = 16, 1 << 30 // So many sleeps last for more than a century, and do not overflow.
+	sleeps := max(attempts-1, 0)
+	for i := range min(sleeps, doublings) {
+		total += min(doubled(first, i), maxBackoff)
+	}
+	return total + time.Duration(min(max(sleeps-doublings, 0), most))*maxBackoff
+}
+
 // doubled returns d, doubled n times. It cannot overflow.
 func doubled(d time.Duration, n int) time.Duration { return min(d, maxSleep) << min(n, 16) }
