@@ -101,7 +101,7 @@ func statusText(s *admin.Status) string {
 		}
 		t.WriteByte('\n')
 	}
-	return t.String() + readersText(s)
+	return t.String() + readersText(s) + semaphoreText(s)
 }
 
 // numberHolders numbers the tokens from 1: labels need not be unique, and
@@ -167,6 +167,7 @@ type statusReport struct {
 	HeldOn       int                `json:"held_on"`
 	Quorum       int                `json:"quorum"`
 	Nodes        []nodeStatusReport `json:"nodes"`
+	Semaphore    *semaphoreReport   `json:"semaphore,omitempty"`
 	readersReport
 }
 
@@ -186,6 +187,7 @@ func describeStatus(s *admin.Status) statusReport {
 	r := statusReport{
 		nameReport: describeName(s.Name), State: word(s.State), Owner: s.Owner, TTL: ttlMilliseconds(s.TTL), FencingToken: s.FencingToken,
 		Waiters: s.Waiters, HeldOn: s.HeldOn(), Quorum: s.Quorum, readersReport: describeReaders(s),
+		Semaphore: describeSemaphore(s.Semaphore),
 	}
 	numbers := numberHolders(s)
 	for i := range s.Nodes {

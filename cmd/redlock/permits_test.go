@@ -3,11 +3,13 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/redlock/admin"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -27,4 +29,24 @@ func TestRunLetsAsManyCommandsRunAsThereArePermits(t *testing.T) {
 	require.NoError(t, second.stdin.Close())
 	require.NoError(t, third.stdin.Close())
 	assert.Equal(t, []int{0, 0, 0}, []int{first.status(), second.status(), third.status()})
+}
+
+func TestInspectPointsToThePermitsOfAName(t *testing.T) {
+	t.Parallel()
+	for want, s := range map[string]*admin.Status{
+		`the plain lock is free, but job has 2 permits held, and 5 waiters for any of them; see redlock list 'job/*'`: {
+			Name: "job", Semaphore: &admin.Semaphore{Name: "job", Held: 2, Waiters: 5},
+		},
+		`this is a permit: job has 2 permits held, and 1 waiter for any of them; see redlock list 'job/*'`: {
+			Name: "job/1", Semaphore: &admin.Semaphore{Name: "job", Held: 2, Waiters: 1},
+		},
+		`the plain lock is free, but "a'*\x1b" has at least 1 permit held; see redlock list $'a\'\\*\x1b/*'`: {
+			Name: "a'*\x1b", Semaphore: &admin.Semaphore{Name: "a'*\x1b", Held: 1},
+		},
+	} {
+		assert.Contains(t, statusText(s), "\n"+want+"\n")
+	}
+	var out strings.Builder
+	require.NoError(t, writeJSON(&out, describeStatus(&admin.Status{Semaphore: &admin.Semaphore{Name: "job", Held: 2, Waiters: 5}})))
+	assert.Contains(t, out.String(), `"semaphore":{"name":"job","held":2,"waiters":5}`)
 }

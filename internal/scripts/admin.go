@@ -29,6 +29,7 @@ type Inspected struct {
 	TTL   time.Duration // [Forever] if it never ends
 	Fence int64         // the fencing counter, below 2^53; 0: none
 	// Waiters is how many are in the key's queue. Dead ones stay there until their turn.
+	// Those with a [PermitSuffix] are left to [InspectSemaphore].
 	Waiters int
 	// Err is why the key cannot be a lock's, or may not be read.
 	Err error
@@ -63,6 +64,24 @@ func ParseInspect(reply any) (Inspected, error) {
 		return Inspected{}, unexpected(inspect, reply)
 	}
 	return key, nil
+}
+
+// InspectSemaphore counts the processes in the queue of a [SemaphoreKey]. It counts none if the
+// server refuses the side key.
+func InspectSemaphore(key string) *Call {
+	const mode = "semaphore"
+	call := newCall(inspect, []string{key, sideKey(queuePrefix, ofSemaphore, key)}, mode)
+	call.Bare = newCall(inspect, []string{key}, mode)
+	return call
+}
+
+// ParseSemaphore reads the reply to [InspectSemaphore].
+func ParseSemaphore(reply any) (waiters int, err error) {
+	count, ok := reply.(int64)
+	if !ok || count < 0 || count >= maxWaiters {
+		return 0, unexpected(inspect, reply)
+	}
+	return int(count), nil
 }
 
 // InspectReaders counts the readers of a lock, and names up to limit of them.

@@ -164,6 +164,22 @@ func FuzzParseInspect(f *testing.F) {
 	})
 }
 
+func FuzzParseSemaphore(f *testing.F) {
+	seed(f)
+	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
+		s := supply(data)
+		reply := s.reply(2)
+		waiters, err := scripts.ParseSemaphore(reply)
+		if err != nil {
+			require.Zero(t, waiters)
+			requireRefused(t, err, "inspect")
+			return
+		}
+		require.GreaterOrEqual(t, waiters, 0)
+		require.Equal(t, reply, int64(waiters))
+	})
+}
+
 func FuzzParseReaders(f *testing.F) {
 	seed(f)
 	f.Add([]byte("\x06\x04\x01\x01\x01\x00\x01\x02\x06\x02\x03\x01a\x03\x017"), uint8(0)) // a legal one

@@ -31,6 +31,19 @@ const (
 // Permit returns the name or key of a permit, given that of its semaphore. Numbers begin with 1.
 func Permit(semaphore string, number int) string { return semaphore + "/" + strconv.Itoa(number) }
 
+// CutPermit is the inverse of [Permit]. It reports whether the name or key has the form of a permit.
+func CutPermit(permit string) (semaphore string, number int, ok bool) {
+	at := strings.LastIndexByte(permit, '/')
+	if at < 0 {
+		return "", 0, false
+	}
+	number, err := strconv.Atoi(permit[at+1:])
+	if err != nil || number < 1 || Permit(permit[:at], number) != permit {
+		return "", 0, false
+	}
+	return permit[:at], number, true
+}
+
 const sizeSeparator = "/1.."
 
 // SemaphoreKey returns the key whose side keys are a semaphore's queue and claims. It is never set.

@@ -39,7 +39,8 @@ type keyOwner struct {
 // calls returns a call of each sort that has side keys.
 func (o keyOwner) calls() []*scripts.Call {
 	if o.permits > 0 {
-		return []*scripts.Call{scripts.ReturnPermit(scripts.SemaphoreKey(o.key, o.permits), 1)}
+		key := scripts.SemaphoreKey(o.key, o.permits)
+		return []*scripts.Call{scripts.ReturnPermit(key, 1), scripts.InspectSemaphore(key)}
 	}
 	return []*scripts.Call{
 		scripts.Share(o.key, "token", time.Second),
@@ -212,4 +213,18 @@ func TestASideKeyBelongsToOneLockOrSemaphore(t *testing.T) {
 		}
 	}
 	require.Greater(t, collisions, 1000, "too few of the names would collide without escapes")
+}
+
+func FuzzCutPermit(f *testing.F) {
+	for _, name := range []string{"", "7", "a/", "a/1", "a/0", "a/01", "a/+1", "a/-1", "a/1/2", "a/1..2", "a/99999999999999999999"} {
+		f.Add(name, uint16(1))
+	}
+	f.Fuzz(func(t *testing.T, name string, n uint16) {
+		if semaphore, number, ok := scripts.CutPermit(name); ok {
+			require.Positive(t, number)
+			require.Equal(t, name, scripts.Permit(semaphore, number))
+		}
+		semaphore, number, ok := scripts.CutPermit(scripts.Permit(name, int(n)+1))
+		require.Equal(t, []any{name, int(n) + 1, true}, []any{semaphore, number, ok})
+	})
 }

@@ -63,6 +63,7 @@ var constants = strings.NewReplacer(
 	"SHARED_MARKER", "'"+SharedMarker+"'",
 	"APART_MARKER", "'"+apartMarker+"'",
 	"ESCAPE_MARK", "'"+escapeMark+"'",
+	"PERMIT_SUFFIX", "'"+PermitSuffix+"'",
 )
 
 // load makes a script of one or more files. The last one has its name.

@@ -124,6 +124,33 @@ func (a *Admin) toAll(call *scripts.Call) []request {
 	return requests
 }
 
+// sendToRest sends each call to the nodes that have not failed, so that a node that hangs costs an
+// operation one timeout. The results are by call and then by node. A skipped node repeats its error.
+func (a *Admin) sendToRest(ctx context.Context, calls []*scripts.Call, failed []error, op string, names ...string) ([][]pool.Result, error) {
+	var requests []request
+	for _, call := range calls {
+		for i, r := range a.toAll(call) {
+			if failed[i] == nil {
+				requests = append(requests, r)
+			}
+		}
+	}
+	sent, err := a.send(ctx, requests, op, names...)
+	if err != nil {
+		return nil, err
+	}
+	results := make([][]pool.Result, len(calls))
+	for i := range results {
+		results[i] = make([]pool.Result, len(failed))
+		for n, cause := range failed {
+			if results[i][n].Err = cause; cause == nil {
+				results[i][n], sent = sent[0], sent[1:]
+			}
+		}
+	}
+	return results, nil
+}
+
 // ask sends a call to all nodes, and returns an error unless read accepts the replies of a quorum.
 func (a *Admin) ask(ctx context.Context, call *scripts.Call, read func(reply any) error, op string, names ...string) error {
 	results, err := a.send(ctx, a.toAll(call), op, names...)

@@ -21,6 +21,9 @@ const (
 // maxListed bounds the memory that a node can cost which never comes to an end.
 var maxListed = 1 << 20
 
+// literal escapes a text, so that it matches only itself in a pattern.
+var literal = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
+
 // List yields the locks whose names match a glob pattern. The pattern is that of SCAN: * stands for any text, ? for
 // any byte, [abc], [^abc] and [a-c] for one byte, and \ takes the next byte literally. An empty pattern matches every
 // name. The key prefix is put before the pattern, and matches literally.
@@ -63,7 +66,6 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 		}
 		return err
 	}
-	literal := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
 	glob := literal.Replace(a.locker.KeyPrefix) + pattern
 	scans := make([]*scan, len(a.locker.Nodes))
 	for i, n := range a.locker.Nodes {

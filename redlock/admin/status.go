@@ -54,6 +54,9 @@ type Status struct {
 	FencingToken uint64
 	// Waiters is how many processes wait in the lock's queue. One that has died counts until
 	// its turn comes. Clients of other libraries do not queue.
+	//
+	// Processes that wait for any of the N permits of a semaphore count for its last permit, NAME/N,
+	// while that is held. A sum over locks therefore includes them once.
 	Waiters int
 	Quorum  int
 	Nodes   []NodeStatus // one for each node
@@ -67,6 +70,11 @@ type Status struct {
 	// ReadersIncomplete says that Readers may lack some, and that ReaderCount is a lower bound: a node
 	// has too many, has lost track of some, or its list could not be read.
 	ReadersIncomplete bool
+
+	// Semaphore describes the permits of the name if the lock is free. If the lock is not free and is
+	// itself a permit, it describes that semaphore, provided that processes wait for it. It is nil if
+	// no held permit was found. Only [Admin.Inspect] sets it.
+	Semaphore *Semaphore
 
 	token    secret.Text
 	asked    time.Duration // TTL counts from then, at the earliest
@@ -122,6 +130,7 @@ func (s *Status) holders() map[string][]time.Duration {
 
 // Inspect returns who holds the lock on name, and for how long, as each node reports it. It changes nothing. It waits
 // for every node, up to the node timeout ([redlock.WithNodeTimeout]). A shared lock takes a second round trip.
+// So does a free lock or a permit, and a few more if permits are held: see [Semaphore].
 //
 // If nodes fail, the status says so, and Inspect returns no error. It returns [redlock.ErrConfig] for a name that
 // cannot be a lock's, [redlock.ErrClosed] after Close, and the context's error if ctx ended.
@@ -130,29 +139,48 @@ func (a *Admin) Inspect(ctx context.Context, name string) (*Status, error) {
 	if all == nil {
 		return nil, err
 	}
+	if err := a.inspectSemaphore(ctx, all[0]); err != nil {
+		return nil, err
+	}
 	return all[0], nil
 }
 
 // inspect reads some locks on all nodes. With [redlock.ErrNoQuorum], it also returns what the other nodes reported.
 func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Status, error) {
+	failed := make([]error, len(a.locker.Nodes))
+	locks, err := a.readLocks(ctx, failed, op, names...)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.inspectReaders(ctx, locks, op, names...); err != nil {
+		return nil, err
+	}
+	if err := a.addPermitWaiters(ctx, locks, failed, op, names...); err != nil {
+		return nil, err
+	}
+	return locks, a.requireQuorum(failed, op, names...)
+}
+
+// readLocks reads some locks in one round trip. failed has an error for each node that has failed
+// in this operation. readLocks skips those nodes, and adds the ones that fail now.
+func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names ...string) ([]*Status, error) {
 	asked := a.locker.Clock.Elapsed()
 	locks := make([]*Status, len(names))
-	var requests []request
+	calls := make([]*scripts.Call, len(names))
 	for i, name := range names {
 		key, err := a.locker.Key(name)
 		if err != nil {
 			return nil, err
 		}
 		locks[i] = &Status{Name: name, Quorum: lease.Quorum(len(a.locker.Nodes)), Nodes: make([]NodeStatus, len(a.locker.Nodes)), asked: asked}
-		requests = append(requests, a.toAll(scripts.Inspect(key))...)
+		calls[i] = scripts.Inspect(key)
 	}
-	results, err := a.send(ctx, requests, op, names...)
+	results, err := a.sendToRest(ctx, calls, failed, op, names...)
 	if err != nil {
 		return nil, err
 	}
-	failed := make([]error, len(a.locker.Nodes))
 	for i, s := range locks {
-		for node, r := range results[i*len(failed):][:len(failed)] {
+		for node, r := range results[i] {
 			var key scripts.Inspected
 			if r.Err == nil {
 				key, r.Err = scripts.ParseInspect(r.Reply)
@@ -173,10 +201,7 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 		s.answered = a.locker.Clock.Elapsed()
 		s.conclude()
 	}
-	if err := a.inspectReaders(ctx, locks, op, names...); err != nil {
-		return nil, err
-	}
-	return locks, a.requireQuorum(failed, op, names...)
+	return locks, nil
 }
 
 // forbiddenKey matches the refusal of one key, which is no failure of the node: SCAN also finds the

@@ -3,15 +3,45 @@
 -- KEYS  the lock key; then its counter, its queue, both or neither
 -- Reply an array: its value; its remaining TTL in ms, -1 if it never ends, -2 if the key is free,
 --       -3 if it cannot be a lock's, with the reason as the value; its fencing counter, 0 if there
---       is none that can be read; how many wait in its queue (see call)
+--       is none that can be read; how many wait in its queue (see call), without those that are
+--       also in the queue of a semaphore
 --
 -- A value may be megabytes of other data. The side keys are told apart by their types.
 --
--- With ARGV 1, it names up to so many readers instead; see readers.
+-- With ARGV 1 'semaphore', it counts the processes in the queue of a semaphore instead; see permits.
+--
+-- KEYS  the semaphore's key and its queue; without the queue, the reply is 0
+-- Reply how many processes wait
+--
+-- With a number as ARGV 1, it names up to so many readers instead; see readers.
 --
 -- KEYS  the lock key and its readers; without these, the reply is nil
 -- Reply an array: how many readers are listed; 1 if there may be others; the time by the set's
 --       clock; an array of tokens, each followed by when it expires. '*' may be among them
+
+-- count returns the size of a queue, less the waiters that skip selects. It examines only the first
+-- 1,000 waiters, so that a long queue cannot block the server.
+local function count(queue, skip)
+  local size = redis.pcall('ZCARD', queue)
+  if type(size) ~= 'number' then return 0 end
+  if size > 0 and skip then
+    for _, waiter in ipairs(redis.pcall('ZRANGE', queue, 0, 999)) do
+      if skip(waiter) then size = size - 1 end
+    end
+  end
+  return size
+end
+
+if ARGV[1] == 'semaphore' then
+  -- Earlier versions queue each goroutine of a process.
+  local seen = {}
+  return KEYS[2] and count(KEYS[2], function(waiter)
+    local process = string.match(waiter, '^%S*')
+    local again = seen[process]
+    seen[process] = true
+    return again
+  end) or 0
+end
 
 if ARGV[1] then
   local set, value = KEYS[2], redis.call('GETRANGE', KEYS[1], 0, 256)
@@ -34,8 +64,9 @@ elseif #holder > 256 then
 else
   left = redis.call('PTTL', KEYS[1])
 end
-local counter, waiters = KEYS[2] and redis.pcall('GET', KEYS[2]), KEYS[2] and redis.pcall('ZCARD', KEYS[#KEYS])
+local counter = KEYS[2] and redis.pcall('GET', KEYS[2])
 counter = type(counter) == 'string' and string.find(counter, '^%d+$') and tonumber(counter) or 0
 if counter >= 9007199254740992 then counter = 0 end
-if type(waiters) ~= 'number' then waiters = 0 end
+local function for_any_permit(waiter) return string.find(waiter, '^%S+ %d+' .. PERMIT_SUFFIX .. ' ') end
+local waiters = KEYS[2] and count(KEYS[#KEYS], string.find(KEYS[1], '/%d+$') and for_any_permit) or 0
 return {holder, left, counter, waiters}
