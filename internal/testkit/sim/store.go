@@ -93,6 +93,10 @@ func (s *Store) Run(script *scripts.Script, keys, args []string) any {
 		return s.confirm(keys, args)
 	case "queue":
 		return s.queue(keys[0], args)
+	case "permits":
+		return s.permits(keys, args)
+	case "survey":
+		return s.survey(keys)
 	}
 	panic("sim: no script " + script.Name)
 }

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -37,6 +38,7 @@ func TestAStoreDoesWhatTheLuaDoes(t *testing.T) {
 					"confirm 0", "confirm 1", "guard 0", "guard refused", "guard PAUSED",
 					"share 0", "share refused", "guard_share 0", "guard_share PAUSED", "reshare -1", "reshare 0", "reshare 1",
 					"unshare -1", "unshare 0", "unshare 1", "unshare refused", "turns 0", "turns 1",
+					"survey refused", "asked to look", "permit for another", "permit for itself", "permit claimed before",
 				} {
 					for more := 0; p.replies[kind] == 0; more++ {
 						require.Less(t, more, 15_000, "%s was never seen, but %v", kind, p.replies)
@@ -128,6 +130,8 @@ func (p *pair) step() {
 		}
 	case roll < 9:
 		p.readers(key)
+	case roll < 10:
+		p.semaphore(key)
 	default:
 		p.call()
 	}
@@ -238,11 +242,7 @@ func (p *pair) readers(key string) {
 		})
 		p.run(call)
 		p.equal(key)
-		for _, set := range sets {
-			scores, err := redis.Int64Map(p.conn.Do("ZRANGE", set, 0, -1, "WITHSCORES"))
-			require.NoError(p.t, err)
-			require.Equal(p.t, scores, p.store.Scores(set), "%s after %s %v", set, call.Script.Name, call.Args)
-		}
+		p.equalSets(call, sets...)
 		if r.IntN(20) == 0 {
 			p.node.Delete(sets[0])
 			p.store.Delete(sets[0])
@@ -251,8 +251,55 @@ func (p *pair) readers(key string) {
 	}
 }
 
-// run makes a call on both, perhaps guarded or bare, and compares the replies.
-func (p *pair) run(call *scripts.Call) {
+// semaphore makes several calls for one semaphore, so that offers meet waiters and claims.
+func (p *pair) semaphore(name string) {
+	p.t.Helper()
+	r, key := p.random, scripts.SemaphoreKey(name, 4)
+	p.node.SetClock(0) // The script expects a time after 1970 whose microseconds fit into a float.
+	p.store.SetClock(0)
+	p.run(scripts.Survey(someKeys[r.IntN(len(someKeys)):]))
+	for range 12 {
+		process := pick(r, []string{someTokens[0], someTokens[0], someTokens[0], someTokens[1]})
+		waiter := scripts.Waiter(process, pick(r, []string{"1", "2"}), pick(r, []time.Duration{10 * time.Millisecond, 60 * time.Millisecond}))
+		join := scripts.JoinSemaphore(key, waiter, time.Duration(r.IntN(3))*10*time.Millisecond, 1+r.IntN(4), r.IntN(2) == 0)
+		free := []int{1, 2, 3, 4}[r.IntN(4):]
+		offers := []*scripts.Call{scripts.OfferPermits(key, waiter, free), scripts.OfferPermits(key, "", free), scripts.ReturnPermit(key, free[0])}
+		call := pick(r, append(offers, join, join, join, scripts.LeaveSemaphore(key, waiter)))
+		reply := p.run(call)
+		p.equalSets(call, call.Args[2].(string), call.Args[3].(string))
+
+		joined, _ := scripts.ParseJoin(reply)
+		switch offered, _ := scripts.ParseOffered(reply); {
+		case call == join && joined.Look:
+			p.replies["asked to look"]++
+		case !slices.Contains(offers, call):
+		case len(offered.Own) > 0:
+			p.replies["permit for itself"]++
+		case offered.Woken > 0:
+			p.replies["permit for another"]++
+		case offered.Coming > 0:
+			p.replies["permit claimed before"]++
+		}
+		time.Sleep(time.Duration(r.IntN(3)) * 5 * time.Millisecond)
+	}
+}
+
+// equalSets compares sorted sets after a call.
+func (p *pair) equalSets(after *scripts.Call, sets ...string) {
+	p.t.Helper()
+	for _, set := range sets {
+		scores, err := redis.Float64Map(p.conn.Do("ZRANGE", set, 0, -1, "WITHSCORES"))
+		require.NoError(p.t, err)
+		mine := make(map[string]float64)
+		for member, score := range p.store.Scores(set) {
+			mine[member] = float64(score)
+		}
+		require.Equal(p.t, scores, mine, "%s after %s %v", set, after.Script.Name, after.Args)
+	}
+}
+
+// run makes a call on both, perhaps guarded or bare, and returns the reply on which they agree.
+func (p *pair) run(call *scripts.Call) any {
 	p.t.Helper()
 	r := p.random
 	if r.IntN(3) == 0 {
@@ -284,4 +331,5 @@ func (p *pair) run(call *scripts.Call) {
 		kind += " refused"
 	}
 	p.replies[kind]++
+	return mine
 }
