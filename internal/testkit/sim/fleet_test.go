@@ -16,7 +16,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-var traced = flag.String("trace", "", "name of a lock whose scripts a failed history of TestHeldLocksAreKept shows")
+var traced = flag.String("trace", "", "name of a lock whose scripts a failed history of TestHeldLocksAreKept or TestWaitersTakeTurns shows")
 
 // A layout describes a deployment whose clients use the default TTL and timeouts.
 type layout struct {

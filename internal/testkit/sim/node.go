@@ -3,9 +3,11 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -47,6 +49,7 @@ func newNode(i int, addr string, seed uint64) *Node {
 		dialed: make(map[int]uint64),
 		apart:  make(map[int]bool),
 		paused: make(map[int]bool),
+		gone:   make(map[int]bool),
 		trips:  make(map[int]time.Duration),
 	}
 	node.random = rand.New(rand.NewPCG(seed, uint64(i)))
@@ -120,6 +123,33 @@ func (c *Cluster) Pause(client int, on bool) {
 	}
 }
 
+// Crash ends a client's connections, and lets it open no more. Some of what it has written still
+// arrives.
+func (c *Cluster) Crash(client int) { c.remove(client, false) }
+
+// Freeze is [Cluster.Crash], except that the nodes keep the client's subscriptions, as they do for a
+// process that is stopped. [Cluster.Pause] would not do for long, because the client's timers go
+// on and close its connections.
+func (c *Cluster) Freeze(client int) { c.remove(client, true) }
+
+func (c *Cluster) remove(client int, subscribed bool) {
+	for _, n := range c.nodes {
+		n.mu.Lock()
+		n.gone[client] = true
+		for _, old := range slices.Collect(maps.Keys(n.conns)) {
+			if old.client != client {
+				continue
+			}
+			old.failLocked(reset())
+			if subscribed && old.channels != nil {
+				unread := &conn{node: n, client: client, random: old.random, changed: old.changed, channels: old.channels, silent: true}
+				n.conns[unread] = struct{}{}
+			}
+		}
+		n.mu.Unlock()
+	}
+}
+
 // SetSteady makes every packet arrive within a millisecond, unless its node is
 // distant or told to delay it.
 func (c *Cluster) SetSteady() {
@@ -166,6 +196,7 @@ type Node struct {
 	loaded [scripts.Count]bool
 	apart  map[int]bool // clients whose packets get lost, both ways
 	paused map[int]bool // clients that are stopped
+	gone   map[int]bool // clients that have crashed or are frozen
 	conns  map[*conn]struct{}
 	dialed map[int]uint64 // connections so far, by client
 	calls  [scripts.Count]int
@@ -392,7 +423,7 @@ func (n *Node) dial(ctx context.Context, client int) (net.Conn, error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.up {
+	if !n.up || n.gone[client] {
 		refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		return nil, &net.OpError{Op: "dial", Net: "mem", Addr: memconn.Addr(n.addr), Err: refused}
 	}

@@ -6,4 +6,5 @@ const (
 	fewHistories = 2000
 	fewWorlds    = 1000
 	fewFleets    = 8
+	fewContests  = 600
 )

@@ -7,4 +7,5 @@ const (
 	fewHistories = 600
 	fewWorlds    = 320
 	fewFleets    = 4
+	fewContests  = 80
 )
