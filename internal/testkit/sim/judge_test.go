@@ -21,7 +21,7 @@ import (
 type judge struct {
 	holders  []*holder // all of them
 	valid    []*holder // those that had validity left when last looked at
-	highest  map[string]uint64
+	given    []given
 	refusals map[refusal]time.Time // the last one
 	grants   map[refusal]time.Time // of the names to the client
 	lines    map[string]waiting
@@ -31,6 +31,13 @@ type judge struct {
 	flushed  map[int]bool           // nodes that have lost their scripts
 	shared   map[string]bool        // tokens of locks that were handed on
 	forgot   []map[memory]time.Time // by node: until when it would have kept what it forgot
+}
+
+// given is a fencing token that was handed out.
+type given struct {
+	at     time.Time
+	names  []string
+	number uint64
 }
 
 // A refusal is what a node has told a client: that it does not grant these
@@ -73,7 +80,6 @@ type holder struct {
 
 func newJudge(nodes int) judge {
 	return judge{
-		highest:  make(map[string]uint64),
 		refusals: make(map[refusal]time.Time),
 		grants:   make(map[refusal]time.Time),
 		lines:    make(map[string]waiting),
@@ -108,7 +114,7 @@ type call struct {
 	at      time.Time
 	since   time.Time // like at; earlier if others of the process were waiting for the same names then
 	names   []string
-	highest uint64 // the largest fencing token that was handed out before
+	highest uint64 // the largest fencing token that its own must exceed
 	resumes bool   // it takes over a lock that is held
 	twin    bool   // and so does another at the same time
 }
@@ -117,7 +123,13 @@ func (w *world) begin(p *process, how string, names []string) call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logLocked(p.String(), "%s %v", how, names)
-	c := call{how: how, at: time.Now(), names: names, highest: w.highestLocked(names)}
+	c := call{how: how, at: time.Now(), names: names}
+	// If no guard makes up for lost counters, the nodes' clocks order only tokens that are far enough apart.
+	if w.losesCounters && (w.unguarded || how == "Resume") {
+		c.highest = w.highestLocked(names, c.at.Add(-w.apart-time.Second-time.Millisecond))
+	} else {
+		c.highest = w.highestLocked(names, c.at)
+	}
 	// Callers who wait for the same names form a line. Each knows what the first of them was told.
 	line := w.lines[c.line(p)]
 	if line.callers == 0 {
@@ -148,10 +160,13 @@ type waiting struct {
 	since   time.Time
 }
 
-func (w *world) highestLocked(names []string) uint64 {
+// highestLocked returns the largest fencing token for any of the names up to a moment.
+func (w *world) highestLocked(names []string, until time.Time) uint64 {
 	highest := uint64(0)
-	for _, name := range names {
-		highest = max(highest, w.highest[name])
+	for _, g := range w.given {
+		if !g.at.After(until) && haveCommon(g.names, names) {
+			highest = max(highest, g.number)
+		}
 	}
 	return highest
 }
@@ -184,12 +199,15 @@ func (w *world) acquired(h *holder, k *redlock.Lock, err error, c call) *holder 
 		if number <= c.highest {
 			w.violatedLocked("%s holds %v with token %d, though %d had been returned before it began", p, names, number, c.highest)
 		}
-		if last := w.highestLocked(names); number <= last && !c.twin {
+		if c.highest > 0 && w.counts["lost counters"] > 0 {
+			w.counts["judged after a loss of counters"]++
+		}
+		// While there is one holder at a time, tokens also grow in the order in which calls return.
+		ordered := !w.unguarded && !c.twin && (!c.resumes || !w.losesCounters)
+		if last := w.highestLocked(names, time.Now()); ordered && number <= last {
 			w.violatedLocked("%s holds %v with token %d, though %d was returned before this was", p, names, number, last)
 		}
-		for _, name := range names {
-			w.highest[name] = max(w.highest[name], number)
-		}
+		w.given = append(w.given, given{time.Now(), names, number})
 	}
 	w.holders = append(w.holders, h)
 	w.valid = append(w.valid, h)

@@ -53,9 +53,10 @@ func TestPromisesAreBrokenByNodesThatForgetWithoutTheRestartGuard(t *testing.T) 
 	requireTwoHolders(t, func(p *plan) { p.forgets, p.unguarded, p.reach = true, true, anyNode })
 }
 
+var twoHolders = regexp.MustCompile(`^client \d+ holds .*, and client \d+ holds `)
+
 func requireTwoHolders(t *testing.T, change func(*plan)) {
 	t.Helper()
-	two := regexp.MustCompile(`^client \d+ holds .*, and client \d+ holds `)
-	s := newSearch(t, 30_000, func(seed uint64) *record { return playWorld(seed, change).only(two) })
+	s := newSearch(t, 30_000, func(seed uint64) *record { return playWorld(seed, change).only(twoHolders) })
 	require.NotNil(t, s.run(t))
 }

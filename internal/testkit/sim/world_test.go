@@ -16,6 +16,17 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
+const nodeTimeout = 30 * time.Millisecond
+
+var (
+	allNames = []string{"a", "b", "c"}
+	someTTLs = []time.Duration{60 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond, time.Second}
+)
+
+func between(r *rand.Rand, low, high time.Duration) time.Duration {
+	return low + time.Duration(r.Int64N(int64(high-low)))
+}
+
 // A plan is what kind of history it is.
 type plan struct {
 	nodes int
@@ -28,7 +39,12 @@ type plan struct {
 	// forgets says that nodes forget locks when they go down, and that the
 	// restart guard is on, unless it is unguarded.
 	forgets, unguarded bool
+	guard              time.Duration // of the restart guard
 	fencing            bool
+	// losesCounters says that nodes also forget fencing counters. Then it matters how far apart
+	// their clocks are.
+	losesCounters bool
+	apart         time.Duration
 	// misled says that addresses may lead to another node for a while. Keys that were set there stay for their TTL.
 	// No server restarts meanwhile.
 	misled bool
@@ -64,6 +80,7 @@ func drawPlan(r *rand.Rand) plan {
 		reach:   pick(r, []reach{noNode, aMinority, aMinority, anyNode, anyNode, anyNode}),
 		steady:  r.IntN(2) == 0,
 		forgets: r.IntN(5) == 0,
+		guard:   guardFor,
 		fencing: r.IntN(2) == 0,
 		long:    r.IntN(2) == 0,
 		pauses:  r.IntN(6) == 0,
@@ -148,6 +165,13 @@ type world struct {
 // playWorld plays the history of a seed. It must be called inside a bubble.
 func playWorld(seed uint64, change func(*plan)) *record {
 	random := rand.New(rand.NewPCG(seed, 0))
+	w := newWorld(seed, random, change)
+	w.play((*process).live, func(over <-chan struct{}) { w.befall(random, over) }, w.watch)
+	w.finish(random)
+	return &w.record
+}
+
+func newWorld(seed uint64, random *rand.Rand, change func(*plan)) *world {
 	w := &world{record: newRecord(seed), plan: drawPlan(random)}
 	if change != nil {
 		change(&w.plan)
@@ -164,26 +188,30 @@ func playWorld(seed uint64, change func(*plan)) *record {
 		w.cluster.SetSteady()
 	}
 	if w.forgets {
-		time.Sleep(3 * time.Second) // or the guard would take all nodes for restarted
+		time.Sleep(2*w.guard + 3*time.Second) // or the guard would take all nodes for restarted
 	}
 	for range 3 + random.IntN(3) {
 		w.join()
 	}
+	return w
+}
 
+// play runs the workers of the processes, and the fates until the workers are done.
+func (w *world) play(work func(*process, *rand.Rand), fates ...func(over <-chan struct{})) {
+	random := rand.New(rand.NewPCG(w.seed, 999))
 	over := make(chan struct{})
 	var living, fate sync.WaitGroup
 	for _, p := range w.processes[1:] { // the first is kept for the end
 		for worker := range 1 + random.IntN(2) {
-			living.Go(func() { p.live(rand.New(rand.NewPCG(seed, uint64(1+2*p.number+worker)))) })
+			living.Go(func() { work(p, rand.New(rand.NewPCG(w.seed, uint64(1+2*p.number+worker)))) })
 		}
 	}
-	fate.Go(func() { w.befall(random, over) })
-	fate.Go(func() { w.watch(over) })
+	for _, run := range fates {
+		fate.Go(func() { run(over) })
+	}
 	living.Wait()
 	close(over)
 	fate.Wait()
-	w.finish(random)
-	return &w.record
 }
 
 // join adds a process.
@@ -205,7 +233,7 @@ func (w *world) join() *process {
 		redlock.WithFencing(w.fencing),
 	}
 	if w.forgets && !w.unguarded {
-		options = append(options, redlock.WithRestartGuard(guardFor))
+		options = append(options, redlock.WithRestartGuard(w.guard))
 	}
 	locker, err := redlock.New(w.cluster.Addrs(), options...)
 	if err != nil {
@@ -224,6 +252,9 @@ func (w *world) executed(node, client int, script *scripts.Script, keys, args []
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logScriptLocked(node, client, script, keys, args, reply)
+	if script.Name == "confirm" && reply == int64(1) {
+		w.counts["votes for confirmed numbers"]++
+	}
 	answer, refused := reply.([]any)
 	if !refused || script.Name == "unshare" {
 		if script.Name == "acquire" {
@@ -297,6 +328,8 @@ func (w *world) trouble(r *rand.Rand, node int) (what string, mend func()) {
 	kind := r.IntN(11)
 	if w.misled { // no server restarts: with a new run id, it could vote again under another address
 		kind = 2 + r.IntN(14)
+	} else if w.losesCounters { // loseCounters restarts the nodes, and leaves time for the guard
+		kind = 2 + r.IntN(9)
 	}
 	switch kind {
 	case 0, 1:
