@@ -150,22 +150,6 @@ func TestAServerThatMovedToAnotherAddressIsNotItsOwnDuplicate(t *testing.T) {
 	})
 }
 
-// deafConn is a connection that gets no replies while it is deaf, until it breaks.
-type deafConn struct {
-	net.Conn
-	deaf   *atomic.Bool
-	broken chan struct{}
-}
-
-func (c deafConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if c.deaf.Load() {
-		<-c.broken
-		return 0, io.EOF
-	}
-	return n, err
-}
-
 // A connection that leads to the server of another node breaks, and that node keeps its vote.
 func TestALostConnectionTakesNoVoteFromAnotherNode(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
@@ -173,12 +157,15 @@ func TestALostConnectionTakesNoVoteFromAnotherNode(t *testing.T) {
 		c.Wrong.Store(true)
 		var deaf atomic.Bool
 		broken := make(chan struct{})
-		l := coldLocker(t, c.Cluster, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := c.Dial(ctx, network, addr)
-			if err == nil && addr == c.Addrs()[2] {
-				conn = deafConn{conn, &deaf, broken}
+		l := coldLocker(t, c.Cluster, withHooks(c.Dial, func(conn *hookedConn, addr string) {
+			conn.read = func(p []byte) (int, error) {
+				n, err := conn.Conn.Read(p)
+				if addr == c.Addrs()[2] && deaf.Load() {
+					<-broken
+					return 0, io.EOF
+				}
+				return n, err
 			}
-			return conn, err
 		}))
 		require.NoError(t, acquired(t, l, "another").Release(t.Context()))
 		deaf.Store(true)

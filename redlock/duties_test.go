@@ -5,7 +5,6 @@ import (
 	"crypto/sha1" //nolint:gosec // that is how Redis names scripts
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 
 	lua "github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 // The comment of package lease lists what its caller owes. These tests hold this
@@ -45,8 +45,8 @@ func TestTheLeaseIsNeverToldAnEarlierTime(t *testing.T) {
 func TestTheLeaseIsServedWhateverTheNodesDo(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
-		log := &commandLog{dial: c.Dial}
-		l := newLocker(t, c, redlock.WithDialer(log.Dial), redlock.WithNodeTimeout(100*time.Millisecond))
+		log := &commandLog{}
+		l := newLocker(t, c, withHooks(c.Dial, log.hook), redlock.WithNodeTimeout(100*time.Millisecond))
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
 		for caller := range 10 {
@@ -90,37 +90,68 @@ func TestTheLeaseIsServedWhateverTheNodesDo(t *testing.T) {
 	})
 }
 
-// A commandLog keeps what is sent on each connection.
-type commandLog struct {
-	dial  func(ctx context.Context, network, addr string) (net.Conn, error)
-	mu    sync.Mutex // guards what follows, and what was sent
-	conns []*loggedConn
+// trouble makes a minority of nodes sick, in turns and at random, until stop.
+// It never lets a node forget a lock that it granted: that is assumed.
+func trouble(t *testing.T, c *redlocktest.Cluster, stop <-chan struct{}) {
+	t.Helper()
+	for !isDone(stop) {
+		sick := rand.Perm(c.Len())[:(c.Len()-1)/2]
+		for _, i := range sick {
+			n := c.Node(i)
+			switch rand.N(7) {
+			case 0:
+				n.Hang()
+			case 1:
+				n.Stop()
+			case 2:
+				n.DropReplies(true)
+			case 3:
+				n.SetError("LOADING", "SET", "EVALSHA", "EVAL")
+			case 4:
+				n.SetDelay(rand.N(time.Second))
+			case 5:
+				n.SetReplyDelay(rand.N(time.Second))
+			case 6:
+				n.DropConnections()
+			}
+		}
+		time.Sleep(rand.N(time.Second))
+		for _, i := range sick {
+			n := c.Node(i)
+			if err := n.Restart(); err != nil {
+				t.Error(err)
+			}
+			n.DropReplies(false)
+			n.SetError("")
+			n.SetDelay(0)
+			n.SetReplyDelay(0)
+		}
+		time.Sleep(rand.N(300 * time.Millisecond))
+	}
 }
 
-type loggedConn struct {
-	net.Conn
-	*commandLog
+// A commandLog keeps what is sent on each connection.
+type commandLog struct {
+	mu    sync.Mutex // guards what follows, and what was sent
+	conns []*connLog
+}
+
+type connLog struct {
 	addr string
 	sent []byte
 }
 
-func (l *commandLog) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := l.dial(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
+func (l *commandLog) hook(c *hookedConn, addr string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := &loggedConn{Conn: conn, commandLog: l, addr: addr}
-	l.conns = append(l.conns, c)
-	return c, nil
-}
-
-func (c *loggedConn) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	c.sent = append(c.sent, p...)
-	c.mu.Unlock()
-	return c.Conn.Write(p)
+	log := &connLog{addr: addr}
+	l.conns = append(l.conns, log)
+	c.write = func(p []byte) (int, error) {
+		l.mu.Lock()
+		log.sent = append(log.sent, p...)
+		l.mu.Unlock()
+		return c.Conn.Write(p)
+	}
 }
 
 var tokenPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{22}\.`)

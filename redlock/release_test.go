@@ -3,7 +3,6 @@ package redlock_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -388,12 +387,14 @@ type hold struct {
 
 // holdUp makes writes to any node wait as the hold in next says, if there is one.
 func holdUp(c *redlocktest.Cluster, next *atomic.Pointer[hold]) redlock.Option {
-	return redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := c.Dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
+	return withHooks(c.Dial, func(conn *hookedConn, _ string) {
+		conn.write = func(p []byte) (int, error) {
+			if h := next.Load(); h != nil && h.after.Add(-1) < 0 {
+				next.Store(nil)
+				<-h.until
+			}
+			return conn.Conn.Write(p)
 		}
-		return &heldUpConn{conn, next}, nil
 	})
 }
 
@@ -403,19 +404,6 @@ func holdNext(next *atomic.Pointer[hold], n int32) (until chan struct{}) {
 	h.after.Store(n)
 	next.Store(h)
 	return h.until
-}
-
-type heldUpConn struct {
-	net.Conn
-	next *atomic.Pointer[hold]
-}
-
-func (c *heldUpConn) Write(p []byte) (int, error) {
-	if h := c.next.Load(); h != nil && h.after.Add(-1) < 0 {
-		c.next.Store(nil)
-		<-h.until
-	}
-	return c.Conn.Write(p)
 }
 
 func TestReleaseAfterCloseSaysWhatBecameOfTheLock(t *testing.T) {

@@ -134,7 +134,7 @@ func TestAResumeThatGetsNoFencingNumberBringsNothingBack(t *testing.T) {
 		c := newCluster(t, 3)
 		k := acquired(t, newLocker(t, c), job, redlock.WithFencing(true))
 		var lag atomic.Int64
-		other := newLocker(t, c, redlock.WithDialer(lagging(t, c, &lag)))
+		other := newLocker(t, c, withHooks(c.Dial, lagging(&lag)))
 		lag.Store(int64(100 * time.Millisecond))
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
@@ -196,7 +196,7 @@ func TestAResumeRefillsOnceItHasSucceededAndNotBefore(t *testing.T) {
 				c := newCluster(t, 3)
 				k := acquired(t, newLocker(t, c), job, redlock.WithFencing(true))
 				var lag atomic.Int64
-				other := newLocker(t, c, redlock.WithDialer(lagging(t, c, &lag)))
+				other := newLocker(t, c, withHooks(c.Dial, lagging(&lag)))
 				synctest.Wait()
 				c.Node(2).Delete(job)
 				lag.Store(int64(100 * time.Millisecond))
@@ -268,53 +268,31 @@ func TestAResumeSaysLostOnlyOfALockThatIsLost(t *testing.T) {
 	}
 }
 
-// lagging dials connections on which what is written arrives late.
-func lagging(t *testing.T, c *redlocktest.Cluster, lag *atomic.Int64) func(context.Context, string, string) (net.Conn, error) {
-	t.Helper()
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := c.Dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		l := &laggingConn{Conn: conn, lag: lag, closed: make(chan struct{}), sent: make(chan lateBytes, 1000)}
-		go l.deliver()
-		return l, nil
+// lagging returns a hook that makes what is written arrive late.
+func lagging(lag *atomic.Int64) func(*hookedConn, string) {
+	type lateBytes struct {
+		at    time.Time
+		bytes []byte
 	}
-}
-
-type laggingConn struct {
-	net.Conn
-	lag    *atomic.Int64
-	sent   chan lateBytes
-	once   sync.Once
-	closed chan struct{}
-}
-
-type lateBytes struct {
-	at    time.Time
-	bytes []byte
-}
-
-func (l *laggingConn) Write(p []byte) (int, error) {
-	l.sent <- lateBytes{time.Now().Add(time.Duration(l.lag.Load())), bytes.Clone(p)}
-	return len(p), nil
-}
-
-func (l *laggingConn) deliver() {
-	for {
-		select {
-		case late := <-l.sent:
-			time.Sleep(time.Until(late.at))
-			_, _ = l.Conn.Write(late.bytes)
-		case <-l.closed:
-			return
+	return func(conn *hookedConn, _ string) {
+		sent, closed := make(chan lateBytes, 1000), make(chan struct{})
+		conn.closing = sync.OnceFunc(func() { close(closed) })
+		conn.write = func(p []byte) (int, error) {
+			sent <- lateBytes{time.Now().Add(time.Duration(lag.Load())), bytes.Clone(p)}
+			return len(p), nil
 		}
+		go func() {
+			for {
+				select {
+				case late := <-sent:
+					time.Sleep(time.Until(late.at))
+					_, _ = conn.Conn.Write(late.bytes)
+				case <-closed:
+					return
+				}
+			}
+		}()
 	}
-}
-
-func (l *laggingConn) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Conn.Close()
 }
 
 func TestResumeOnALockerThatKnewNoNodeYetCountsAServerOnce(t *testing.T) {
@@ -414,9 +392,7 @@ func TestTwoThatResumeALockAtOnceDoNotGetOneNumber(t *testing.T) {
 				byAddr[addr] = new(atomic.Int64)
 				byAddr[addr].Store(lag[node] * int64(time.Millisecond))
 			}
-			l := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-				return lagging(t, c, byAddr[addr])(ctx, network, addr)
-			}))
+			l := newLocker(t, c, withHooks(c.Dial, func(conn *hookedConn, addr string) { lagging(byAddr[addr])(conn, addr) }))
 			go func() {
 				resumed, err := l.Resume(t.Context(), []string{job}, k.Token(), redlock.WithFencing(true))
 				if err != nil {

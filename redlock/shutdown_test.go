@@ -3,7 +3,6 @@ package redlock_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -80,30 +79,20 @@ func TestShutdownClosesWhenItsContextEnds(t *testing.T) {
 	})
 }
 
-// A throttledConn reads one byte each millisecond while on is set.
-type throttledConn struct {
-	net.Conn
-	on *atomic.Bool
-}
-
-func (c throttledConn) Read(p []byte) (int, error) {
-	if c.on.Load() {
-		time.Sleep(time.Millisecond)
-	}
-	return c.Conn.Read(p[:1])
-}
-
 // busyLocker returns a Locker with more calls of Do than its node can release in four node timeouts.
 func busyLocker(t *testing.T, opts ...redlock.LockOption) (*redlock.Locker, *redlocktest.Node) {
 	t.Helper()
 	const locks = 700
 	c := newCluster(t, 1)
 	var throttled atomic.Bool
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := c.Dial(ctx, network, addr)
-		return throttledConn{conn, &throttled}, err
-	}
-	l := newLocker(t, c, redlock.WithTTL(time.Hour), redlock.WithDialer(dial))
+	l := newLocker(t, c, redlock.WithTTL(time.Hour), withHooks(c.Dial, func(conn *hookedConn, _ string) {
+		conn.read = func(p []byte) (int, error) {
+			if throttled.Load() {
+				time.Sleep(time.Millisecond)
+			}
+			return conn.Conn.Read(p[:1])
+		}
+	}))
 	work := func(ctx context.Context, _ *redlock.Lock) error { <-ctx.Done(); return nil }
 	for i := range locks {
 		go func() { assert.NoError(t, l.Do(t.Context(), fmt.Sprint(job, i), work, opts...)) }()

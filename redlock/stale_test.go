@@ -1,7 +1,6 @@
 package redlock_test
 
 import (
-	"context"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -15,26 +14,25 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// staleConn is a connection that a router may have forgotten. Its client notices at the next write.
-type staleConn struct {
-	net.Conn
-	stale func() bool
-	write func(conn net.Conn, p []byte) (int, error)
-}
-
-func (c staleConn) Write(p []byte) (int, error) {
-	if c.stale() {
-		return c.write(c.Conn, slices.Clone(p))
-	}
-	return c.Conn.Write(p)
-}
-
-func (c staleConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if c.stale() {
-		return 0, syscall.ECONNRESET
-	}
-	return n, err
+// goingStale makes a router forget the open connections whenever epoch changes. Their client
+// notices at the next write, which goes to write instead.
+func goingStale(dial dialFunc, epoch *atomic.Int32, write func(net.Conn, []byte) (int, error)) redlock.Option {
+	return withHooks(dial, func(c *hookedConn, _ string) {
+		opened := epoch.Load()
+		c.write = func(p []byte) (int, error) {
+			if epoch.Load() != opened {
+				return write(c.Conn, slices.Clone(p))
+			}
+			return c.Conn.Write(p)
+		}
+		c.read = func(p []byte) (int, error) {
+			n, err := c.Conn.Read(p)
+			if epoch.Load() != opened {
+				return 0, syscall.ECONNRESET
+			}
+			return n, err
+		}
+	})
 }
 
 func TestAStaleConnectionCostsNoOperation(t *testing.T) {
@@ -47,11 +45,7 @@ func TestAStaleConnectionCostsNoOperation(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c := newCluster(t, 3)
 				var epoch atomic.Int32
-				l := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-					conn, err := c.Dial(ctx, network, addr)
-					opened := epoch.Load()
-					return staleConn{conn, func() bool { return epoch.Load() != opened }, write}, err
-				}))
+				l := newLocker(t, c, goingStale(c.Dial, &epoch, write))
 				forget := func() {
 					time.Sleep(time.Second)
 					synctest.Wait()
@@ -77,11 +71,7 @@ func TestAReleaseThatIsSentTwiceToARestartedServerIsNoLoss(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		var epoch atomic.Int32
-		l := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := c.Dial(ctx, network, addr)
-			opened := epoch.Load()
-			return staleConn{conn, func() bool { return epoch.Load() != opened }, net.Conn.Write}, err
-		}))
+		l := newLocker(t, c, goingStale(c.Dial, &epoch, net.Conn.Write))
 		k := acquired(t, l, job)
 		c.Node(0).Stop()
 		require.NoError(t, c.Node(0).Restart())
