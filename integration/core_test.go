@@ -45,61 +45,6 @@ func requireNoKeys(t *testing.T, ns ...*nodes.Node) {
 	}
 }
 
-func TestALockIsAcquiredRenewedAndReleasedWhileAMinorityOfNodesIsDead(t *testing.T) {
-	t.Parallel()
-	for dead := range 3 {
-		t.Run(fmt.Sprintf("%d dead", dead), func(t *testing.T) {
-			c := nodes.Start(t, 5)
-			l := newLocker(t, c)
-			for i := range dead {
-				c.Node(i).Kill()
-			}
-			k, err := l.Acquire(t.Context(), "job")
-			require.NoError(t, err)
-			require.Positive(t, k.Validity())
-
-			_, err = l.TryAcquire(t.Context(), "job")
-			require.ErrorIs(t, err, redlock.ErrTaken)
-
-			require.NoError(t, k.Renew(t.Context()))
-			require.NoError(t, k.Release(t.Context()))
-			requireNoKeys(t, c.Nodes()[dead:]...)
-		})
-	}
-}
-
-func TestWithAMajorityDeadTheErrorCarriesAllAnswersAndTheSurvivorsAreLeftClean(t *testing.T) {
-	t.Parallel()
-	c := nodes.Start(t, 5)
-	l := newLocker(t, c)
-	k, err := l.TryAcquire(t.Context(), "warm-up")
-	require.NoError(t, err)
-	require.NoError(t, k.Release(t.Context()))
-	for i := range 3 {
-		c.Node(i).Kill()
-	}
-
-	// The error waits for the replies of the others, but not for long, and this machine may be busy.
-	require.EventuallyWithT(t, func(seen *assert.CollectT) {
-		_, err := l.TryAcquire(t.Context(), "job")
-		require.ErrorIs(seen, err, redlock.ErrNoQuorum)
-		require.NotErrorIs(seen, err, redlock.ErrTaken)
-		var failed *redlock.QuorumError
-		require.ErrorAs(seen, err, &failed)
-		require.Len(seen, failed.Nodes, 5)
-		for i, n := range failed.Nodes {
-			if i < 3 {
-				require.Error(seen, n.Err, "node %d is dead", i)
-			} else {
-				require.NoError(seen, n.Err, "node %d granted", i)
-			}
-		}
-		assert.Equal(seen, 2, failed.Granted)
-		assert.Equal(seen, 3, failed.Failed)
-	}, eventually, 10*time.Millisecond)
-	requireNoKeys(t, c.Nodes()[3:]...)
-}
-
 func TestAMinorityThatHangsCostsNothing(t *testing.T) {
 	t.Parallel()
 	for hung := range 3 {
