@@ -163,7 +163,7 @@ func (p *semaphore) offer(permits []string) any {
 			p.add(p.queue, a.name, p.now+int64(i)+3) // The Lua adds the position in ARGV.
 			p.add(p.claims, "more "+a.name, 1-more)
 			if p.score("turn "+a.name) == 0 {
-				p.add(p.claims, "turn "+a.name, -till)
+				p.note("turn "+a.name, -till, 10_000)
 			}
 		}
 	}
