@@ -25,9 +25,10 @@ type applicant struct {
 	search    // its target has the caller's options, and the name of the last permit
 	semaphore *semaphore
 
-	turns   *turns // nil unless the caller is the head, and has waited at the nodes
-	slept   bool   // one of its sleeps as the head has run out
-	offered int    // the permit to try next, or 0
+	turns    *turns        // nil unless the caller is the head, and has waited at the nodes
+	slept    bool          // one of its sleeps as the head has run out
+	claimEnd time.Duration // no claim that the caller has been offered lasts longer
+	offered  int           // the permit to try next, or 0
 
 	roundsEnd time.Duration // when the rounds of [WithMaxAttempts] are over
 	lastRound bool          // the latest attempt began after that
@@ -57,7 +58,7 @@ func (l *Locker) acquirePermit(ctx context.Context, name string, size int, opts 
 func (a *applicant) targetOf(number int) *target {
 	t := *a.target
 	t.names, t.keys = []string{scripts.Permit(a.semaphore.name, number)}, []string{a.semaphore.keyOf(number)}
-	t.permit = &permit{a.semaphore, number}
+	t.permit = &permit{a.semaphore, number, a.claimEnd}
 	return &t
 }
 
@@ -126,6 +127,10 @@ func (a *applicant) tryPermit(ctx context.Context, number int) (k *Lock, m *miss
 	return k, m
 }
 
+func (a *applicant) noteClaim() {
+	a.claimEnd = a.locker.now() + a.line.place.waiter.needs + time.Millisecond
+}
+
 // tryOffer tries a permit that is claimed for this process, and passes it on if the caller gives up.
 func (a *applicant) tryOffer(ctx context.Context, number int) (*Lock, *miss) {
 	k, m := a.tryPermit(ctx, number)
@@ -142,12 +147,14 @@ func (a *applicant) tryNextOffer(ctx context.Context) (*Lock, *miss) {
 	var found survey
 	select {
 	case number := <-place.offers:
+		a.noteClaim()
 		return a.tryOffer(ctx, number)
 	case found = <-place.look(a.locker.localQueues.length(a.line)):
 	case <-ctx.Done():
 	case <-a.locker.ops.Closing.Done():
 	}
 	if number := place.nextOffer(); number != 0 {
+		a.noteClaim()
 		return a.tryOffer(ctx, number)
 	}
 	return a.explain(ctx, found, began)
@@ -229,6 +236,7 @@ func (a *applicant) awaitTurn(ctx context.Context, m *miss) {
 	if a.offered = place.nextOffer(); a.offered == 0 {
 		a.turns.await(ctx, a.semaphore.key, e)
 	}
+	a.noteClaim()
 	// The callers behind the head try the other offers at the same time.
 	if a.offered != 0 && place.hasOffers() {
 		a.resign()

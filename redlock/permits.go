@@ -38,6 +38,7 @@ type semaphore struct {
 type permit struct {
 	semaphore *semaphore
 	number    int
+	claimEnd  time.Duration // by when the claim with which it was offered is over, if there was one
 }
 
 func (l *Locker) semaphore(name string, size int) *semaphore {
@@ -92,14 +93,16 @@ func (p *permit) released(ctx context.Context, at time.Duration) {
 		s.awaitClaim(p.number, s.patience(node))
 		return
 	}
-	l.await(ctx, s.offer(node, p.number, scripts.ReturnPermit(s.key, p.number)), time.After(s.patience(node)))
+	// The claim of a near waiter is overridden as well: it has been used by now, or never will be.
+	claim := max(p.claimEnd-l.now(), 2*hiccup)
+	l.await(ctx, s.offer(node, p.number, scripts.ReturnPermit(s.key, p.number, claim)), time.After(s.patience(node)))
 }
 
 // passOn wakes the next waiter for a permit that was offered to a caller who no longer wants it.
 func (s *semaphore) passOn(number int) {
 	if l := s.locker; l.ops.Enter() {
 		defer l.ops.Done()
-		s.offer(l.queueNode(s.key), number, scripts.ReturnPermit(s.key, number))
+		s.offer(l.queueNode(s.key), number, scripts.ReturnPermit(s.key, number, time.Hour))
 	}
 }
 
@@ -109,9 +112,9 @@ func (s *semaphore) offer(node, number int, script *scripts.Call) <-chan struct{
 	s.send(node, script, func(_ int, r pool.Result) {
 		defer close(done)
 		switch reply, err := scripts.ParseOffered(r.Reply); {
-		case err == nil && reply.Woken > 0:
+		case err == nil && reply.Coming > 0:
 			s.awaitClaim(number, reply.Coming)
-		case reply.Coming == 0:
+		default:
 			s.locker.queues.markQuiet(s.key)
 			s.mu.Lock()
 			defer s.mu.Unlock()

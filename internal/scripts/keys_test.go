@@ -40,7 +40,7 @@ type keyOwner struct {
 func (o keyOwner) calls() []*scripts.Call {
 	if o.permits > 0 {
 		key := scripts.SemaphoreKey(o.key, o.permits)
-		return []*scripts.Call{scripts.ReturnPermit(key, 1), scripts.InspectSemaphore(key)}
+		return []*scripts.Call{scripts.ReturnPermit(key, 1, 0), scripts.InspectSemaphore(key)}
 	}
 	return []*scripts.Call{
 		scripts.Share(o.key, "token", time.Second),

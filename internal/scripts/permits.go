@@ -52,8 +52,11 @@ func OfferPermits(key, waiter string, free []int) *Call {
 	return semaphoreCall(key, args...)
 }
 
-// ReturnPermit wakes the first waiter for a permit that the caller has released or does not need.
-func ReturnPermit(key string, permit int) *Call { return semaphoreCall(key, "return", "", permit) }
+// ReturnPermit wakes the first waiter for a permit that the caller has released or does not need. It
+// overrides a claim that ends within ownClaim. A longer one is another waiter's, and stays.
+func ReturnPermit(key string, permit int, ownClaim time.Duration) *Call {
+	return semaphoreCall(key, "return", milliseconds(max(ownClaim, 0)), permit)
+}
 
 func semaphoreCall(key string, args ...any) *Call {
 	return newCall(permits, semaphoreKeys(key), args...)

@@ -1,8 +1,8 @@
 -- permits: join or leave the queue of a semaphore, or offer free permits to its first waiters.
 --
 -- KEYS  the semaphore's key, which only selects the slot; its queue; its claims
--- ARGV  1 'join', 'leave', 'offer', or 'return', which is an offer that overrides claims,
---       2 the waiter that asks, or '',
+-- ARGV  1 'join', 'leave', 'offer', or 'return', which is an offer that ends the caller's own claim,
+--       2 the waiter that asks, or ''; return: for how many ms that claim can last at most,
 --       3... join: for how many microseconds it has waited, how many callers are behind it in its
 --       process, and '1' if it is ready to look for free permits; otherwise the numbers of permits
 -- Reply join and leave: that of queue for a key that never ends; then 2, only if the waiter shall
@@ -38,10 +38,7 @@ if verb == 'leave' then
   drop(asker)
   return {0, -1, 0}
 end
-if verb == 'return' then
-  redis.call('ZREM', claims, ARGV[3])
-  if redis.call('EXISTS', queue) == 0 then return {0, 0} end
-end
+if verb == 'return' and redis.call('EXISTS', queue, claims) == 0 then return {0, 0} end
 
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
@@ -92,6 +89,8 @@ local function claimed(till)
 end
 
 redis.call('ZREMRANGEBYSCORE', claims, 0, now)
+-- A return follows the release by a round trip, in which the permit may have been claimed for another.
+if verb == 'return' and score(ARGV[3]) <= now + asker * 1000 then redis.call('ZREM', claims, ARGV[3]) end
 for i = 3, #ARGV do
   local till = score(ARGV[i])
   if till > 0 then claimed(till) end

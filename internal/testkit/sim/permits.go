@@ -46,9 +46,8 @@ func (s *Store) permits(keys, args []string) any {
 	case "join":
 		return p.join(integer(args[2]), integer(args[3]), args[4] == "1")
 	case "return":
-		p.remove(p.claims, args[2])
-		if _, waiters := s.keys[p.queue]; !waiters {
-			return []any{int64(0), int64(0)}
+		if p.score(args[2]) <= p.now+integer(args[1])*1000 {
+			p.remove(p.claims, args[2])
 		}
 	}
 	return p.offer(args[2:])

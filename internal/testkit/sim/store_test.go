@@ -263,7 +263,7 @@ func (p *pair) semaphore(name string) {
 		waiter := scripts.Waiter(process, pick(r, []string{"1", "2"}), pick(r, []time.Duration{10 * time.Millisecond, 60 * time.Millisecond}))
 		join := scripts.JoinSemaphore(key, waiter, time.Duration(r.IntN(3))*10*time.Millisecond, 1+r.IntN(4), r.IntN(2) == 0)
 		free := []int{1, 2, 3, 4}[r.IntN(4):]
-		offers := []*scripts.Call{scripts.OfferPermits(key, waiter, free), scripts.OfferPermits(key, "", free), scripts.ReturnPermit(key, free[0])}
+		offers := []*scripts.Call{scripts.OfferPermits(key, waiter, free), scripts.OfferPermits(key, "", free), scripts.ReturnPermit(key, free[0], 0), scripts.ReturnPermit(key, free[0], time.Hour)}
 		call := pick(r, append(offers, join, join, join, scripts.LeaveSemaphore(key, waiter)))
 		reply := p.run(call)
 		p.equalSets(call, call.Args[2].(string), call.Args[3].(string))

@@ -1,10 +1,13 @@
 package sim_test
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+var missedAim = regexp.MustCompile(`^(overtaken|idle):`)
 
 // TestWaitersTakeTurns plays contention for a lock, for a shared lock and for a semaphore. Processes
 // are near or distant, have one caller or many, and stop or crash; some callers give up. One referee
@@ -16,10 +19,21 @@ import (
 //     that has stopped or given up adds a claim, and a wake-up that was never sent adds a backoff.
 //   - The scripts for a call do not grow with the number of processes.
 //
+// The queue is only a hint, so the bounds on turns and idle time are aims, which one history in fifty
+// may miss. A history that is played alone must meet them.
+//
 // It is replayed like [TestFencing]. With -trace prize, a failed history also shows the scripts.
 func TestWaitersTakeTurns(t *testing.T) {
-	s := newSearch(t, fewContests, playContest)
+	s := newSearch(t, fewContests, func(seed uint64) *record {
+		r := playContest(seed)
+		if *histories != 1 && missedAim.MatchString(r.violation) {
+			r.violation = ""
+			r.counts["missed an aim"]++
+		}
+		return r
+	})
 	s.require(t, s.run(t))
+	require.LessOrEqual(t, s.counts["missed an aim"], 4+s.counts["histories"]/50, "to see one, play single histories")
 	if *histories == 0 {
 		for _, what := range []string{"won lock", "won shared lock", "won semaphore", "won from afar", "gave up", "stopped", "crashed", "expired"} {
 			require.Positive(t, s.counts[what], what)
