@@ -33,7 +33,7 @@ const checkPrefix = "redlock-check-"
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
 //	slots        a Redis Cluster shows its slot map
 //	duplicate    no other address leads to the same server
-//	eviction     it evicts no keys
+//	eviction     it evicts no keys, nor would a replica that takes over
 //	persistence  locks survive a restart, or a guard covers it
 //	uptime       it did not restart a moment ago
 //	guard        WithFailoverGuard can work there, if it is set

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -137,7 +138,7 @@ func (n *server) findings() (found []Finding) {
 			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
 	}
 	if n.evicts() {
-		add(LevelError, FindingUnsafe, "eviction", n.info["maxmemory_policy"]+" with maxmemory "+cmp.Or(n.info["maxmemory"], "not shown"), endsExclusion+" when a key is evicted",
+		add(LevelError, FindingUnsafe, "eviction", evictionOf(n.info), endsExclusion+" when a key is evicted",
 			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
 	} else if n.hidesEviction() {
 		add(LevelInfo, FindingDegraded, "eviction", "INFO shows no eviction policy", "nothing by itself, but Check cannot see whether locks are evicted", "make sure that eviction is off in the settings of the service")
@@ -197,9 +198,16 @@ func (n *server) mayFailOver() bool {
 
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 
-func (n *server) evicts() bool {
+func (n *server) evicts() bool { return evictionOf(n.info) != "" }
+
+// evictionOf describes the settings by which a server evicts keys. It returns "" if INFO shows none.
+func evictionOf(shown info.Fields) string {
+	policy, limit := shown["maxmemory_policy"], shown["maxmemory"]
+	if policy == "" || policy == "noeviction" || limit == "0" {
+		return ""
+	}
 	// A service that does not show its limit still has one.
-	return n.info["maxmemory_policy"] != "noeviction" && n.info["maxmemory"] != "0" && !n.hidesEviction()
+	return policy + " with maxmemory " + cmp.Or(limit, "not shown")
 }
 
 func (n *server) hidesEviction() bool {

@@ -97,12 +97,31 @@ func (c *crew) lacksReplica(master *node.Entry) bool {
 	}
 	for i := range c.Entries {
 		e, state := &c.Entries[i], c.members[i].State
-		barred := c.Overseer == node.BySentinels && e.Info["slave_priority"] == "0"
-		if e.Role == node.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !barred {
+		if e.Role == node.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !c.barred(e) {
 			return false
 		}
 	}
 	return c.Hidden == nil && c.Omitted == 0
+}
+
+// barred reports whether a replica's settings exclude it from automatic failover.
+func (c *crew) barred(replica *node.Entry) bool {
+	return c.Overseer == node.BySentinels && replica.Info["slave_priority"] == "0"
+}
+
+// isSuccessor reports whether an entry is a replica that may be promoted to hold locks.
+func (c *crew) isSuccessor(e *node.Entry) bool {
+	return e.Role == node.AsReplica && e.Carries && !c.barred(e)
+}
+
+// evictingReplicas describes the replicas that could evict locks after their promotion.
+func (c *crew) evictingReplicas() (sentences []string) {
+	for i := range c.Entries {
+		if e := &c.Entries[i]; c.isSuccessor(e) && evictionOf(e.Info) != "" {
+			sentences = append(sentences, oneLine("replica "+e.Endpoint+": "+evictionOf(e.Info)))
+		}
+	}
+	return sentences
 }
 
 // possibleVotes returns how many witnesses name the leading master, or might do so.

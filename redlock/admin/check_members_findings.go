@@ -15,7 +15,7 @@ const takeoverSkew = 250 * time.Millisecond
 
 // findings returns at most one finding of each sort, however many members there are.
 func (c *crew) findings() (found []Finding) {
-	for _, f := range []Finding{c.witnessFinding(), c.successorFinding(), c.replicaFinding(), c.clockFinding(), c.unknownFinding()} {
+	for _, f := range []Finding{c.witnessFinding(), c.successorFinding(), c.replicaFinding(), c.evictionFinding(), c.clockFinding(), c.unknownFinding()} {
 		if f.Seen != "" {
 			f.Node = c.node
 			found = append(found, f)
@@ -84,6 +84,15 @@ func (c *crew) replicaFinding() Finding {
 		Level: LevelWarning, Kind: FindingDegraded, What: "replica", Seen: few(failing, "; "),
 		Endangers: "availability: such a replica cannot take over, or clients would not reach it",
 		Fix:       "start the replica, see its log, and let clients reach it at its announced address",
+	}
+}
+
+// evictionFinding is only a warning, because a replica evicts nothing until it is promoted.
+func (c *crew) evictionFinding() Finding {
+	return Finding{
+		Level: LevelWarning, Kind: FindingUnsafe, What: "eviction", Seen: few(c.evictingReplicas(), "; "),
+		Endangers: endsExclusion + " when such a replica has taken over and evicts a key",
+		Fix:       "run CONFIG SET maxmemory-policy noeviction on each replica, and change its redis.conf too",
 	}
 }
 

@@ -83,6 +83,8 @@ func TestWhatARosterMeans(t *testing.T) {
 		"a clock that is behind":          {cluster, true, replica, ahead(-time.Second, 0), "up warning:clock"},
 		"a slow reply to TIME":            {plain, false, replica, ahead(time.Second, time.Second), "up"},
 		"the clock of another shard":      {cluster, false, witness, ahead(time.Minute, 0), "up"},
+		"a replica that evicts":           {cluster, true, replica, says("maxmemory_policy", "allkeys-lru"), "up warning:eviction unsafe"},
+		"a replica that never evicts":     {cluster, true, replica, says("maxmemory_policy", "noeviction"), "up"},
 		"a dead member":                   {cluster, true, witness, dead, "down warning:witness"},
 		"a dead replica in a cluster":     {cluster, false, replica, dead, "down warning:witness warning:replica fragile"},
 		"a member that hides its map":     {cluster, false, witness, votes(""), "unknown info:members"},

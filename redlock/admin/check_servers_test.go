@@ -127,6 +127,11 @@ func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 	assert.Equal(t, map[string]string{m: "master up", r: "replica up"}, look(t, m).members)
 	assert.Equal(t, "replica unknown", look(t, m, redirect(r, m)).members[r])
 
+	order(t, g.Replicas[0], "CONFIG SET maxmemory-policy allkeys-lru")
+	assert.Equal(t, admin.SurvivalYes, look(t, m).Verdict.FullMemory, "memory has no limit")
+	order(t, g.Replicas[0], "CONFIG SET maxmemory 50mb")
+	assert.Equal(t, admin.SurvivalNo, look(t, m).Verdict.FullMemory)
+
 	require.NoError(t, g.Replicas[0].Freeze())
 	s := look(t, m, redlock.WithNodeTimeout(500*time.Millisecond))
 	assert.Contains(t, s.seen["members"], r+": unknown (no reply within the node timeout)")

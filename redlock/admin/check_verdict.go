@@ -40,7 +40,7 @@ func judge(nodes []*server, findings []Finding) Verdict {
 		}),
 		Failover:   onEvery(nodes, func(n *server) bool { return n.guarded() || !n.mayFailOver() }),
 		Flush:      SurvivalNo,
-		FullMemory: onEvery(nodes, func(n *server) bool { return !n.evicts() }),
+		FullMemory: onEvery(nodes, func(n *server) bool { return !n.evicts() && len(n.crew.evictingReplicas()) == 0 }),
 	}
 	switch {
 	case guards.FailoverGuard > 0:
