@@ -15,6 +15,8 @@ type Roster struct {
 	Witnesses int
 	// Quorum is how many Sentinels must agree that the master is down.
 	Quorum int
+	// SlotOwners is how many masters of a cluster have slots. Only they vote in a failover.
+	SlotOwners int
 	// Omitted counts the servers that exist but have no entry, because nobody tells their addresses
 	// or there are too many.
 	Omitted int
@@ -44,12 +46,14 @@ const (
 
 // An Entry is one server of a [Roster].
 type Entry struct {
-	Endpoint string
-	ID       string // by which the witnesses know it; may be empty
-	Role     Role
-	Shard    string // the same for a master and its replicas
-	Carries  bool   // its shard can get locks
-	Flagged  bool   // a witness takes it for down
+	Endpoint   string
+	ID         string // by which the witnesses know it; may be empty
+	Role       Role
+	Shard      string // the same for a master and its replicas
+	Carries    bool   // its shard can get locks
+	Flagged    bool   // a witness takes it for down
+	OwnsSlots  bool   // it is a cluster's master with at least one slot
+	NoFailover bool   // it has cluster-replica-no-failover set
 
 	Err   error       // why it has not answered; the fields below are then zero
 	Info  info.Fields // empty if INFO is denied

@@ -26,6 +26,11 @@ func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPre
 			break
 		}
 	}
+	for i := range members {
+		if members[i].OwnsSlots {
+			r.SlotOwners++
+		}
+	}
 	// The shards that carry locks come first, so that the limit omits others.
 	last := map[bool]int{false: 1}
 	slices.SortFunc(members, func(a, b Entry) int {
@@ -65,7 +70,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 	for i := range listed {
 		l := &listed[i]
 		id := identityOf(l.Member)
-		e := Entry{Endpoint: cmp.Or(l.Endpoint, l.ID), ID: l.ID, Shard: cmp.Or(l.ReplicaOf, id), Flagged: l.Failing}
+		e := Entry{Endpoint: cmp.Or(l.Endpoint, l.ID), ID: l.ID, Shard: cmp.Or(l.ReplicaOf, id), Flagged: l.Failing, NoFailover: l.NoFailover}
 		if l.ReplicaOf != "" {
 			e.Role = AsReplica
 		}
@@ -85,6 +90,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 				e.Role = AsReplica
 			}
 		}
+		members[index[shard]].OwnsSlots = true
 	}
 	for i := range members {
 		members[i].Carries = carrying[members[i].Shard]

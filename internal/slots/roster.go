@@ -16,10 +16,11 @@ type Roster struct {
 // Entry is a member in a [Roster]. Its endpoint is empty if it has no address.
 type Entry struct {
 	Member
-	Slots     []Range  // those that it owns, without their members
-	Receivers []string // the ids of the members to which it is moving slots
-	ReplicaOf string   // the id of its master; empty unless it is a replica
-	Failing   bool     // that server takes it for down
+	Slots      []Range  // those that it owns, without their members
+	Receivers  []string // the ids of the members to which it is moving slots
+	ReplicaOf  string   // the id of its master; empty unless it is a replica
+	Failing    bool     // that server takes it for down
+	NoFailover bool     // it has cluster-replica-no-failover set
 }
 
 // ParseRoster reads the reply to CLUSTER NODES of the server at the endpoint from. It leaves out
@@ -37,6 +38,7 @@ func ParseRoster(text, from string) Roster {
 		if e.Failing = slices.Contains(set, "fail") || slices.Contains(set, "fail?"); slices.Contains(set, "slave") {
 			e.ReplicaOf = fields[master]
 		}
+		e.NoFailover = slices.Contains(set, "nofailover")
 		if strings.Contains(fields[flags], "myself") {
 			r.Self = e.ID
 		}

@@ -38,7 +38,7 @@ const checkPrefix = "redlock-check-"
 //	uptime       it did not restart a moment ago
 //	guard        WithFailoverGuard can work there, if it is set
 //	pause        that guard does not pause new locks; like any client, Check starts a pause that is due
-//	witness      its Sentinels, or the members of its cluster, reply and name the same master
+//	witness      its Sentinels, or the members of its cluster, reply, name the same master and are enough for a failover
 //	replica      behind Sentinels or in a cluster, each master has a replica; each replica works
 //	members      Check can reach and may ask all these servers
 //

@@ -106,7 +106,7 @@ func (c *crew) lacksReplica(master *node.Entry) bool {
 
 // barred reports whether a replica's settings exclude it from automatic failover.
 func (c *crew) barred(replica *node.Entry) bool {
-	return c.Overseer == node.BySentinels && replica.Info["slave_priority"] == "0"
+	return replica.NoFailover || c.Overseer == node.BySentinels && replica.Info["slave_priority"] == "0"
 }
 
 // isSuccessor reports whether an entry is a replica that may be promoted to hold locks.
@@ -141,6 +141,13 @@ func (c *crew) lacksMajority() bool {
 	return c.guarded && votes <= c.Witnesses/2 && len(c.describe(c.failsAsWitness)) > 0
 }
 
+// lacksVoters reports whether a cluster has replicas for its locks, but too few masters to elect one.
+// An election needs a majority of the masters with slots, and the failed master counts among them.
+func (c *crew) lacksVoters() bool {
+	const fewest = 3
+	return c.SlotOwners > 0 && c.SlotOwners < fewest && slices.ContainsFunc(c.Entries, func(e node.Entry) bool { return c.isSuccessor(&e) })
+}
+
 // uncountable reports whether this is a cluster whose members the failover guard cannot ask.
 func (c *crew) uncountable() bool {
 	undialled := func(e node.Entry) bool { return errors.Is(e.Err, node.ErrNotAsked) }
@@ -151,6 +158,9 @@ func (c *crew) uncountable() bool {
 func (c *crew) fragile() bool {
 	if c.Overseer == node.Unseen || len(c.Entries) == 0 {
 		return false
+	}
+	if c.lacksVoters() {
+		return true
 	}
 	majority, alive := c.Witnesses/2+1, c.Witnesses
 	for i := range c.Entries {

@@ -15,7 +15,9 @@ const takeoverSkew = 250 * time.Millisecond
 
 // findings returns at most one finding of each sort, however many members there are.
 func (c *crew) findings() (found []Finding) {
-	for _, f := range []Finding{c.witnessFinding(), c.successorFinding(), c.replicaFinding(), c.evictionFinding(), c.clockFinding(), c.unknownFinding()} {
+	for _, f := range []Finding{
+		c.witnessFinding(), c.electionFinding(), c.successorFinding(), c.replicaFinding(), c.evictionFinding(), c.clockFinding(), c.unknownFinding(),
+	} {
 		if f.Seen != "" {
 			f.Node = c.node
 			found = append(found, f)
@@ -57,6 +59,23 @@ func (c *crew) witnessFinding() Finding {
 	return f
 }
 
+// electionFinding reports a setup in which no failover can be agreed on, even if all witnesses are up.
+func (c *crew) electionFinding() Finding {
+	f := Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "witness",
+		Endangers: "availability: if a master fails, no replica is promoted automatically",
+	}
+	switch {
+	case c.Quorum > c.Witnesses:
+		f.Seen = fmt.Sprintf("the quorum is %d, but the number of Sentinels is %d", c.Quorum, c.Witnesses)
+		f.Fix = "add Sentinels, or lower the quorum with SENTINEL SET on each of them"
+	case c.lacksVoters():
+		f.Seen = fmt.Sprintf("the election of a replica needs at least 3 masters with slots, but the cluster has %d", c.SlotOwners)
+		f.Fix = "spread the slots over at least three masters, unless a managed service promotes replicas by itself"
+	}
+	return f
+}
+
 func (c *crew) successorFinding() Finding {
 	var alone []string
 	for i := range c.Entries {
@@ -67,7 +86,7 @@ func (c *crew) successorFinding() Finding {
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "replica",
 		Endangers: "availability: if such a master fails, nothing can take over its locks",
-		Fix:       "give each master a replica that can be promoted",
+		Fix:       "give each master a replica that can be promoted: one without replica-priority 0 behind Sentinels, or without cluster-replica-no-failover in a cluster",
 	}
 	if len(alone) > 0 {
 		f.Seen = "no replica can take over from " + masters(alone)

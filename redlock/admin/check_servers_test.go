@@ -139,21 +139,22 @@ func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 
 func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 	t.Parallel()
-	c, err := servers.For(t).Cluster(2, 0, "user least on >sesame ~* &* +@all -cluster +cluster|slots")
+	c, err := servers.For(t).Cluster(3, 0, "user least on >sesame ~* &* +@all -cluster +cluster|slots")
 	require.NoError(t, err)
-	first, second := c.Shards[0].Master, c.Shards[1].Master
+	first, second, third := c.Shards[0].Master, c.Shards[1].Master, c.Shards[2].Master
 	spare, err := c.AddReplica(first)
 	require.NoError(t, err)
 	tagged := redlock.WithKeyPrefix("{b}:") // The first master has its slot.
 
 	s := look(t, second.Addr(), redlock.WithKeyPrefix("it's:"))
-	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
-	assert.Equal(t, "no replica can take over from the master "+second.Addr(), s.seen["replica"])
+	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", third.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
+	assert.ElementsMatch(t, []string{second.Addr(), third.Addr()},
+		strings.Split(strings.TrimPrefix(s.seen["replica"], "no replica can take over from the masters "), ", "))
 	assert.Equal(t, `--failover-guard 30s --key-prefix '{it'\''s}:'`, s.Verdict.AdviceFlags)
 	assert.Contains(t, s.Verdict.Advice, "docs/cluster.md")
 
 	s = look(t, "redis://least:sesame@"+second.Addr(), tagged)
-	assert.NotContains(t, s.seen, "replica", "the other shard gets no locks")
+	assert.NotContains(t, s.seen, "replica", "the other shards get no locks")
 	assert.NotContains(t, s.seen, "witness")
 	assert.Contains(t, s.seen["members"], "CLUSTER NODES: NOPERM")
 	assert.Equal(t, "--failover-guard 30s", s.Verdict.AdviceFlags)
@@ -181,6 +182,19 @@ func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 		s = look(t, first.Addr(), tagged)
 		return s.members[spare.Addr()] == "replica down", nil
 	}))
-	assert.Contains(t, s.seen["witness"], "2 of 3 members agree")
+	assert.Contains(t, s.seen["witness"], "3 of 4 members agree")
 	assert.Contains(t, s.seen["replica"], first.Addr())
+}
+
+func TestCheckSeesAClusterOfOneShard(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 2)
+	require.NoError(t, err)
+	shard, url := c.Shards[0], "redis+cluster://"+strings.Join(c.Addrs(), ",")
+	opts := []redlock.Option{redlock.WithKeyPrefix("{b}:"), redlock.WithFailoverGuard(time.Minute), redlock.WithNodeTimeout(time.Second)}
+
+	s := look(t, url, opts...)
+	assert.Equal(t, "master up", s.members[shard.Master.Addr()])
+	assert.Contains(t, s.seen["witness"], "the cluster has 1")
+	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
 }
