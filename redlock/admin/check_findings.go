@@ -114,10 +114,10 @@ func (n *server) findings() (found []Finding) {
 		coverReplicas = n.useGuard("; or ")
 	}
 	switch {
-	case cmp.Or(n.info["role"], "master") != "master":
+	case n.isReplica() && !n.clustered(): // Any member is a valid address for its cluster.
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
 	case n.guarded(): // It covers replicas, also in a cluster.
-	case n.clustered() && n.replicated():
+	case n.clustered() && (n.replicated() || n.isReplica()):
 		add(LevelWarning, FindingUnsafe, "role", "in a Redis Cluster, with replicas",
 			endsExclusion+" after a failover, which can forget the latest locks of a shard. WithRestartGuard covers the restart of a master, not the promotion of a replica",
 			coverReplicas+"use independent servers without replicas, or a service whose failovers lose no writes")
@@ -195,6 +195,8 @@ func (n *server) isSentinel() bool {
 func (n *server) mayFailOver() bool {
 	return n.replicated() || n.clustered() || n.crew.Overseer != node.Unseen || n.info["role"] == "slave" || n.isSentinel()
 }
+
+func (n *server) isReplica() bool { return cmp.Or(n.info["role"], "master") != "master" }
 
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 

@@ -198,3 +198,15 @@ func TestCheckSeesAClusterOfOneShard(t *testing.T) {
 	assert.Contains(t, s.seen["witness"], "the cluster has 1")
 	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
 }
+
+func TestAReplicaIsAValidAddressForItsCluster(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 3)
+	require.NoError(t, err)
+	replicas := c.Shards[0].Replicas
+	require.NoError(t, replicas[1].Kill())
+	require.NoError(t, replicas[2].Kill())
+	s := look(t, replicas[0].Addr(), redlock.WithKeyPrefix("{b}:"), redlock.WithFailoverGuard(time.Minute), redlock.WithNodeTimeout(time.Second))
+	assert.NotContains(t, s.seen, "role")
+	assert.Contains(t, s.Verdict.Advice, "start each member")
+}
