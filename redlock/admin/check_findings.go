@@ -217,12 +217,16 @@ func (n *server) hidesEviction() bool {
 }
 
 // guardable reports whether the server would grant locks with the failover guard, given a key prefix
-// that suits it. A cluster that refuses the guard for its prefix runs no trial, so its INFO decides.
+// that suits it. If a cluster runs no trial, because of the prefix, a missing permission or an
+// outage, its INFO decides.
 func (n *server) guardable() bool {
 	if n.crew.uncountable() {
 		return false
 	}
-	return n.failed["guardable"] == nil || n.refusesGuard() && n.needsTag() && n.info["master_replid"] != ""
+	err := n.failed["guardable"]
+	kind := refusal.Of(err)
+	untried := kind == refusal.None || kind.Reroutes() || errors.Is(err, topology.ErrUncountable) || n.refusesGuard() && n.needsTag()
+	return err == nil || n.clustered() && untried && n.info["master_replid"] != ""
 }
 
 // showsRestarts reports whether the server would grant locks with the restart guard.

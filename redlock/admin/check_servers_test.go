@@ -210,3 +210,22 @@ func TestAReplicaIsAValidAddressForItsCluster(t *testing.T) {
 	assert.NotContains(t, s.seen, "role")
 	assert.Contains(t, s.Verdict.Advice, "start each member")
 }
+
+func TestAClusterInTroubleIsNotAdvisedTheRestartGuard(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 1,
+		"user nomyid on >sesame ~* &* +@all -cluster +cluster|slots +cluster|nodes", "user nonodes on >sesame ~* &* +@all -cluster +cluster|slots +cluster|myid")
+	require.NoError(t, err)
+	m, tagged := c.Shards[0].Master, redlock.WithKeyPrefix("{b}:")
+	for _, user := range []string{"nomyid", "nonodes"} {
+		s := look(t, "redis://"+user+":sesame@"+m.Addr(), tagged, redlock.WithFailoverGuard(time.Minute))
+		assert.Contains(t, s.Verdict.Advice, "+cluster|myid +cluster|nodes", user)
+		assert.NotContains(t, fmt.Sprint(s.Findings), "use WithRestartGuard", user)
+	}
+
+	order(t, m, "CLUSTER DELSLOTS 3300") // This is the slot of the prefix.
+	s := look(t, m.Addr(), tagged, redlock.WithNodeTimeout(300*time.Millisecond))
+	assert.Contains(t, s.seen["scripts"], "CLUSTERDOWN")
+	assert.Contains(t, fmt.Sprint(s.Findings), "use WithFailoverGuard")
+	assert.NotContains(t, fmt.Sprint(s.Findings), "use WithRestartGuard")
+}
