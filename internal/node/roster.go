@@ -58,6 +58,8 @@ type Entry struct {
 	Err   error       // why it has not answered; the fields below are then zero
 	Info  info.Fields // empty if INFO is denied
 	Clock Reading
+	// DeniesAsking is set if an ACL of a cluster's master denies ASKING to this user.
+	DeniesAsking bool
 	// Vote is the same for witnesses that name the same masters. It is empty if the server is no
 	// witness, or may not be asked.
 	Vote  string

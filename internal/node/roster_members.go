@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
@@ -134,6 +135,11 @@ func (c rollCall) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) err
 		slices.Sort(ids)
 		slices.Sort(e.Names)
 		e.Vote, e.Names = fmt.Sprint(slices.Compact(ids)), slices.Compact(e.Names)
+		if e.Role == AsMaster {
+			// Only a denial matters, so a proxy that hangs up at this command keeps its vote.
+			_, err = conn.Do("ASKING")
+			e.DeniesAsking = refusal.Of(err) == refusal.Forbidden
+		}
 		return nil
 	}
 }

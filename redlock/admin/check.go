@@ -31,7 +31,7 @@ const checkPrefix = "redlock-check-"
 //	clock        its clock agrees with those of the other nodes, and of its own members, and runs at the rate of ours
 //	info         this user can read what the following need
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
-//	slots        a Redis Cluster shows its slot map
+//	slots        a Redis Cluster shows its slot map, and allows ASKING
 //	duplicate    no other address leads to the same server
 //	eviction     it evicts no keys, nor would a replica that takes over
 //	persistence  locks survive a restart, or a guard covers it

@@ -16,7 +16,8 @@ const takeoverSkew = 250 * time.Millisecond
 // findings returns at most one finding of each sort, however many members there are.
 func (c *crew) findings() (found []Finding) {
 	for _, f := range []Finding{
-		c.witnessFinding(), c.electionFinding(), c.successorFinding(), c.replicaFinding(), c.evictionFinding(), c.clockFinding(), c.unknownFinding(),
+		c.witnessFinding(), c.electionFinding(), c.successorFinding(), c.replicaFinding(), c.evictionFinding(),
+		c.askingFinding(), c.clockFinding(), c.unknownFinding(),
 	} {
 		if f.Seen != "" {
 			f.Node = c.node
@@ -113,6 +114,25 @@ func (c *crew) evictionFinding() Finding {
 		Endangers: endsExclusion + " when such a replica has taken over and evicts a key",
 		Fix:       "run CONFIG SET maxmemory-policy noeviction on each replica, and change its redis.conf too",
 	}
+}
+
+// askingFinding includes the masters that get no locks now, because a slot can move to any of them.
+func (c *crew) askingFinding() Finding {
+	var denying []string
+	for i := range c.Entries {
+		if c.Entries[i].DeniesAsking {
+			denying = append(denying, c.members[i].Addr)
+		}
+	}
+	f := Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "slots",
+		Endangers: "held locks: they cannot be renewed or released while their slot moves to such a master",
+		Fix:       "allow +asking on every member",
+	}
+	if len(denying) > 0 {
+		f.Seen = "ASKING is denied by " + masters(denying)
+	}
+	return f
 }
 
 // clockFinding reports only the difference that round trips cannot explain.

@@ -89,6 +89,7 @@ func TestWhatARosterMeans(t *testing.T) {
 		"two masters with slots":          {cluster, true, master, func(r *node.Roster, _ *node.Entry) { r.SlotOwners = 2 }, "up warning:witness fragile"},
 		"three masters with slots":        {cluster, true, master, func(r *node.Roster, _ *node.Entry) { r.SlotOwners = 3 }, "up"},
 		"a replica with nofailover":       {cluster, true, replica, func(_ *node.Roster, e *node.Entry) { e.NoFailover = true }, "up warning:replica fragile"},
+		"a master that denies ASKING":     {cluster, true, witness, func(_ *node.Roster, e *node.Entry) { e.DeniesAsking = true }, "up warning:slots"},
 		"a dead member":                   {cluster, true, witness, dead, "down warning:witness"},
 		"a dead replica in a cluster":     {cluster, false, replica, dead, "down warning:witness warning:replica fragile"},
 		"a member that hides its map":     {cluster, false, witness, votes(""), "unknown info:members"},

@@ -197,6 +197,10 @@ func TestCheckSeesAClusterOfOneShard(t *testing.T) {
 	assert.Equal(t, "master up", s.members[shard.Master.Addr()])
 	assert.Contains(t, s.seen["witness"], "the cluster has 1")
 	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
+	assert.NotContains(t, s.seen, "slots")
+
+	order(t, shard.Master, "ACL SETUSER default -asking")
+	assert.Equal(t, "ASKING is denied by the master "+shard.Master.Addr(), look(t, url, opts...).seen["slots"])
 }
 
 func TestAReplicaIsAValidAddressForItsCluster(t *testing.T) {
