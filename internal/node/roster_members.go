@@ -17,6 +17,8 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
+var errNoAddress = errors.New("the cluster knows no address for it (noaddr), as when its server has come back with a new id")
+
 // ofCluster has one of the informants list the members, and then asks each of those.
 func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
 	const tries = 3
@@ -38,8 +40,17 @@ func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPre
 		return cmp.Or(last[a.Carries]-last[b.Carries], strings.Compare(a.Shard, b.Shard), cmp.Compare(a.Role, b.Role), strings.Compare(a.Endpoint, b.Endpoint))
 	})
 	r.Witnesses, r.Entries = len(members), r.limit(members)
-	askEach(r.Entries, func(e *Entry) { c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix)) })
+	askEach(r.Entries, func(e *Entry) { c.visitMember(ctx, e, keyPrefix) })
 	return r
+}
+
+// visitMember asks a member, unless it has no address and its id stands in for the endpoint.
+func (c rollCall) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
+	if e.Endpoint == e.ID {
+		e.fail(errNoAddress)
+		return
+	}
+	c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix))
 }
 
 // listMembers returns the members that a server knows, and why there may be more.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -47,6 +48,14 @@ func TestManyHungServersTakeAsLongAsOne(t *testing.T) {
 		assert.Equal(t, 1000-maxEntries, r.Omitted)
 		require.ErrorIs(t, r.Entries[0].Err, pool.ErrTimeout)
 	})
+}
+
+func TestAMemberWithoutAnAddressIsNotDialled(t *testing.T) {
+	listed := slots.ParseRoster("d :0@0 slave,noaddr,nofailover a 0 0 1 disconnected\n", "seed:1").Entries
+	members := mergeMembers(slots.Map{}, listed, "")
+	require.Len(t, members, 1)
+	rollCall{}.visitMember(t.Context(), &members[0], "")
+	assert.Equal(t, Entry{Endpoint: "d", ID: "d", Role: AsReplica, Shard: "a", NoFailover: true, Err: errNoAddress}, members[0])
 }
 
 func FuzzRosterReplies(f *testing.F) {
