@@ -53,7 +53,13 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 	}
 	if clustered {
 		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
-		return c.ofCluster(ctx, slices.Insert(others, 0, via), s.KeyPrefix)
+		informants := slices.Insert(others, 0, via)
+		if n, ok := n.(*cluster); ok {
+			spares := n.spareInformants(informants)
+			defer closeAll(spares)
+			informants = append(informants, spares...)
+		}
+		return c.ofCluster(ctx, informants, s.KeyPrefix)
 	}
 	return c.ofReplicated(ctx, via, shown)
 }

@@ -17,14 +17,16 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
+// maxInformants bounds how many servers are asked in turn for the list of members.
+const maxInformants = 3
+
 var errNoAddress = errors.New("the cluster knows no address for it (noaddr), as when its server has come back with a new id")
 
 // ofCluster has one of the informants list the members, and then asks each of those.
 func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
-	const tries = 3
 	r := Roster{Overseer: ByCluster}
 	var members []Entry
-	for _, p := range informants[:min(len(informants), tries)] {
+	for _, p := range informants[:min(len(informants), maxInformants)] {
 		if members, r.Hidden = c.listMembers(ctx, p, keyPrefix); len(members) > 0 {
 			break
 		}
@@ -51,6 +53,34 @@ func (c rollCall) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
 		return
 	}
 	c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix))
+}
+
+// spareInformants returns new pools for other announced or listed members, so that a cluster with
+// few masters can be listed when those are down. The caller closes the pools.
+func (n *cluster) spareInformants(masters []*pool.Pool) (spares []*pool.Pool) {
+	taken := make(map[string]bool)
+	for _, p := range masters {
+		taken[p.Host()] = true
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for range maxInformants - len(masters) {
+		endpoint := n.view.Contact(func(endpoint string) bool { return taken[endpoint] })
+		if taken[endpoint] {
+			break
+		}
+		taken[endpoint] = true
+		if p, err := n.seed.Member(endpoint, nil); err == nil {
+			spares = append(spares, p)
+		}
+	}
+	return spares
+}
+
+func closeAll(pools []*pool.Pool) {
+	for _, p := range pools {
+		_ = p.Close() // It returns no error.
+	}
 }
 
 // listMembers returns the members that a server knows, and why there may be more.

@@ -201,6 +201,11 @@ func TestCheckSeesAClusterOfOneShard(t *testing.T) {
 
 	order(t, shard.Master, "ACL SETUSER default -asking")
 	assert.Equal(t, "ASKING is denied by the master "+shard.Master.Addr(), look(t, url, opts...).seen["slots"])
+
+	require.NoError(t, shard.Master.Kill())
+	for _, nodes := range []string{url, shard.Replicas[0].Addr()} {
+		assert.Len(t, look(t, nodes, opts...).members, 3, "the replicas list the members: %s", nodes)
+	}
 }
 
 func TestAReplicaIsAValidAddressForItsCluster(t *testing.T) {
