@@ -239,6 +239,8 @@ func fixFor(err error, fallback string) string {
 	switch kind := refusal.Of(err); {
 	case errors.Is(err, slots.ErrSameCluster):
 		return "list each cluster once"
+	case (kind == refusal.Ask || kind == refusal.TryAgain || kind == refusal.Interrupted) && !pool.Permanent(err):
+		return "wait until the cluster has moved the slot; if the move was abandoned, redis-cli --cluster fix finishes it"
 	case kind.Reroutes() && !pool.Permanent(err):
 		return "wait until the cluster has finished its failover or moved its slots; see CLUSTER INFO"
 	case kind == refusal.CrossSlot:
