@@ -11,19 +11,29 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
 
+// maxInformants bounds how many servers are asked in turn for the list of members.
+const maxInformants = 3
+
+var errNoAddress = errors.New("the cluster knows no address for it (noaddr), as when its server has come back with a new id")
+
 // ofCluster has one of the informants list the members, and then asks each of those.
 func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
-	const tries = 3
 	r := Roster{Overseer: ByCluster}
 	var members []Entry
-	for _, p := range informants[:min(len(informants), tries)] {
+	for _, p := range informants[:min(len(informants), maxInformants)] {
 		if members, r.Hidden = c.listMembers(ctx, p, keyPrefix); len(members) > 0 {
 			break
+		}
+	}
+	for i := range members {
+		if members[i].OwnsSlots {
+			r.SlotOwners++
 		}
 	}
 	// The shards that carry locks come first, so that the limit omits others.
@@ -32,8 +42,45 @@ func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPre
 		return cmp.Or(last[a.Carries]-last[b.Carries], strings.Compare(a.Shard, b.Shard), cmp.Compare(a.Role, b.Role), strings.Compare(a.Endpoint, b.Endpoint))
 	})
 	r.Witnesses, r.Entries = len(members), r.limit(members)
-	askEach(r.Entries, func(e *Entry) { c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix)) })
+	askEach(r.Entries, func(e *Entry) { c.visitMember(ctx, e, keyPrefix) })
 	return r
+}
+
+// visitMember asks a member, unless it has no address and its id stands in for the endpoint.
+func (c rollCall) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
+	if e.Endpoint == e.ID {
+		e.fail(errNoAddress)
+		return
+	}
+	c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix))
+}
+
+// spareInformants returns new pools for other announced or listed members, so that a cluster with
+// few masters can be listed when those are down. The caller closes the pools.
+func (n *cluster) spareInformants(masters []*pool.Pool) (spares []*pool.Pool) {
+	taken := make(map[string]bool)
+	for _, p := range masters {
+		taken[p.Host()] = true
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for range maxInformants - len(masters) {
+		endpoint := n.view.Contact(func(endpoint string) bool { return taken[endpoint] })
+		if taken[endpoint] {
+			break
+		}
+		taken[endpoint] = true
+		if p, err := n.seed.Member(endpoint, nil); err == nil {
+			spares = append(spares, p)
+		}
+	}
+	return spares
+}
+
+func closeAll(pools []*pool.Pool) {
+	for _, p := range pools {
+		_ = p.Close() // It returns no error.
+	}
 }
 
 // listMembers returns the members that a server knows, and why there may be more.
@@ -65,7 +112,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 	for i := range listed {
 		l := &listed[i]
 		id := identityOf(l.Member)
-		e := Entry{Endpoint: cmp.Or(l.Endpoint, l.ID), ID: l.ID, Shard: cmp.Or(l.ReplicaOf, id), Flagged: l.Failing}
+		e := Entry{Endpoint: cmp.Or(l.Endpoint, l.ID), ID: l.ID, Shard: cmp.Or(l.ReplicaOf, id), Flagged: l.Failing, NoFailover: l.NoFailover}
 		if l.ReplicaOf != "" {
 			e.Role = AsReplica
 		}
@@ -85,6 +132,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 				e.Role = AsReplica
 			}
 		}
+		members[index[shard]].OwnsSlots = true
 	}
 	for i := range members {
 		members[i].Carries = carrying[members[i].Shard]
@@ -128,6 +176,11 @@ func (c rollCall) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) err
 		slices.Sort(ids)
 		slices.Sort(e.Names)
 		e.Vote, e.Names = fmt.Sprint(slices.Compact(ids)), slices.Compact(e.Names)
+		if e.Role == AsMaster {
+			// Only a denial matters, so a proxy that hangs up at this command keeps its vote.
+			_, err = conn.Do("ASKING")
+			e.DeniesAsking = refusal.Of(err) == refusal.Forbidden
+		}
 		return nil
 	}
 }

@@ -31,14 +31,14 @@ const checkPrefix = "redlock-check-"
 //	clock        its clock agrees with those of the other nodes, and of its own members, and runs at the rate of ours
 //	info         this user can read what the following need
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
-//	slots        a Redis Cluster shows its slot map
+//	slots        a Redis Cluster shows its slot map, and allows ASKING
 //	duplicate    no other address leads to the same server
-//	eviction     it evicts no keys
+//	eviction     it evicts no keys, nor would a replica that takes over
 //	persistence  locks survive a restart, or a guard covers it
 //	uptime       it did not restart a moment ago
 //	guard        WithFailoverGuard can work there, if it is set
 //	pause        that guard does not pause new locks; like any client, Check starts a pause that is due
-//	witness      its Sentinels, or the members of its cluster, reply and name the same master
+//	witness      its Sentinels, or the members of its cluster, reply, name the same master and are enough for a failover
 //	replica      behind Sentinels or in a cluster, each master has a replica; each replica works
 //	members      Check can reach and may ask all these servers
 //

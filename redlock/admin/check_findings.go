@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -113,10 +114,10 @@ func (n *server) findings() (found []Finding) {
 		coverReplicas = n.useGuard("; or ")
 	}
 	switch {
-	case cmp.Or(n.info["role"], "master") != "master":
+	case n.isReplica() && !n.clustered(): // Any member is a valid address for its cluster.
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
 	case n.guarded(): // It covers replicas, also in a cluster.
-	case n.clustered() && n.replicated():
+	case n.clustered() && (n.replicated() || n.isReplica()):
 		add(LevelWarning, FindingUnsafe, "role", "in a Redis Cluster, with replicas",
 			endsExclusion+" after a failover, which can forget the latest locks of a shard. WithRestartGuard covers the restart of a master, not the promotion of a replica",
 			coverReplicas+"use independent servers without replicas, or a service whose failovers lose no writes")
@@ -137,7 +138,7 @@ func (n *server) findings() (found []Finding) {
 			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
 	}
 	if n.evicts() {
-		add(LevelError, FindingUnsafe, "eviction", n.info["maxmemory_policy"]+" with maxmemory "+cmp.Or(n.info["maxmemory"], "not shown"), endsExclusion+" when a key is evicted",
+		add(LevelError, FindingUnsafe, "eviction", evictionOf(n.info), endsExclusion+" when a key is evicted",
 			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
 	} else if n.hidesEviction() {
 		add(LevelInfo, FindingDegraded, "eviction", "INFO shows no eviction policy", "nothing by itself, but Check cannot see whether locks are evicted", "make sure that eviction is off in the settings of the service")
@@ -195,11 +196,20 @@ func (n *server) mayFailOver() bool {
 	return n.replicated() || n.clustered() || n.crew.Overseer != node.Unseen || n.info["role"] == "slave" || n.isSentinel()
 }
 
+func (n *server) isReplica() bool { return cmp.Or(n.info["role"], "master") != "master" }
+
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 
-func (n *server) evicts() bool {
+func (n *server) evicts() bool { return evictionOf(n.info) != "" }
+
+// evictionOf describes the settings by which a server evicts keys. It returns "" if INFO shows none.
+func evictionOf(shown info.Fields) string {
+	policy, limit := shown["maxmemory_policy"], shown["maxmemory"]
+	if policy == "" || policy == "noeviction" || limit == "0" {
+		return ""
+	}
 	// A service that does not show its limit still has one.
-	return n.info["maxmemory_policy"] != "noeviction" && n.info["maxmemory"] != "0" && !n.hidesEviction()
+	return policy + " with maxmemory " + cmp.Or(limit, "not shown")
 }
 
 func (n *server) hidesEviction() bool {
@@ -207,12 +217,16 @@ func (n *server) hidesEviction() bool {
 }
 
 // guardable reports whether the server would grant locks with the failover guard, given a key prefix
-// that suits it. A cluster that refuses the guard for its prefix runs no trial, so its INFO decides.
+// that suits it. If a cluster runs no trial, because of the prefix, a missing permission or an
+// outage, its INFO decides.
 func (n *server) guardable() bool {
 	if n.crew.uncountable() {
 		return false
 	}
-	return n.failed["guardable"] == nil || n.refusesGuard() && n.needsTag() && n.info["master_replid"] != ""
+	err := n.failed["guardable"]
+	kind := refusal.Of(err)
+	untried := kind == refusal.None || kind.Reroutes() || errors.Is(err, topology.ErrUncountable) || n.refusesGuard() && n.needsTag()
+	return err == nil || n.clustered() && untried && n.info["master_replid"] != ""
 }
 
 // showsRestarts reports whether the server would grant locks with the restart guard.
@@ -225,6 +239,8 @@ func fixFor(err error, fallback string) string {
 	switch kind := refusal.Of(err); {
 	case errors.Is(err, slots.ErrSameCluster):
 		return "list each cluster once"
+	case (kind == refusal.Ask || kind == refusal.TryAgain || kind == refusal.Interrupted) && !pool.Permanent(err):
+		return "wait until the cluster has moved the slot; if the move was abandoned, redis-cli --cluster fix finishes it"
 	case kind.Reroutes() && !pool.Permanent(err):
 		return "wait until the cluster has finished its failover or moved its slots; see CLUSTER INFO"
 	case kind == refusal.CrossSlot:

@@ -127,6 +127,11 @@ func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 	assert.Equal(t, map[string]string{m: "master up", r: "replica up"}, look(t, m).members)
 	assert.Equal(t, "replica unknown", look(t, m, redirect(r, m)).members[r])
 
+	order(t, g.Replicas[0], "CONFIG SET maxmemory-policy allkeys-lru")
+	assert.Equal(t, admin.SurvivalYes, look(t, m).Verdict.FullMemory, "memory has no limit")
+	order(t, g.Replicas[0], "CONFIG SET maxmemory 50mb")
+	assert.Equal(t, admin.SurvivalNo, look(t, m).Verdict.FullMemory)
+
 	require.NoError(t, g.Replicas[0].Freeze())
 	s := look(t, m, redlock.WithNodeTimeout(500*time.Millisecond))
 	assert.Contains(t, s.seen["members"], r+": unknown (no reply within the node timeout)")
@@ -134,21 +139,22 @@ func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 
 func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 	t.Parallel()
-	c, err := servers.For(t).Cluster(2, 0, "user least on >sesame ~* &* +@all -cluster +cluster|slots")
+	c, err := servers.For(t).Cluster(3, 0, "user least on >sesame ~* &* +@all -cluster +cluster|slots")
 	require.NoError(t, err)
-	first, second := c.Shards[0].Master, c.Shards[1].Master
+	first, second, third := c.Shards[0].Master, c.Shards[1].Master, c.Shards[2].Master
 	spare, err := c.AddReplica(first)
 	require.NoError(t, err)
 	tagged := redlock.WithKeyPrefix("{b}:") // The first master has its slot.
 
 	s := look(t, second.Addr(), redlock.WithKeyPrefix("it's:"))
-	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
-	assert.Equal(t, "no replica can take over from the master "+second.Addr(), s.seen["replica"])
+	assert.Equal(t, map[string]string{first.Addr(): "master up", second.Addr(): "master up", third.Addr(): "master up", spare.Addr(): "replica up"}, s.members)
+	assert.ElementsMatch(t, []string{second.Addr(), third.Addr()},
+		strings.Split(strings.TrimPrefix(s.seen["replica"], "no replica can take over from the masters "), ", "))
 	assert.Equal(t, `--failover-guard 30s --key-prefix '{it'\''s}:'`, s.Verdict.AdviceFlags)
 	assert.Contains(t, s.Verdict.Advice, "docs/cluster.md")
 
 	s = look(t, "redis://least:sesame@"+second.Addr(), tagged)
-	assert.NotContains(t, s.seen, "replica", "the other shard gets no locks")
+	assert.NotContains(t, s.seen, "replica", "the other shards get no locks")
 	assert.NotContains(t, s.seen, "witness")
 	assert.Contains(t, s.seen["members"], "CLUSTER NODES: NOPERM")
 	assert.Equal(t, "--failover-guard 30s", s.Verdict.AdviceFlags)
@@ -176,6 +182,59 @@ func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 		s = look(t, first.Addr(), tagged)
 		return s.members[spare.Addr()] == "replica down", nil
 	}))
-	assert.Contains(t, s.seen["witness"], "2 of 3 members agree")
+	assert.Contains(t, s.seen["witness"], "3 of 4 members agree")
 	assert.Contains(t, s.seen["replica"], first.Addr())
+}
+
+func TestCheckSeesAClusterOfOneShard(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 2)
+	require.NoError(t, err)
+	shard, url := c.Shards[0], "redis+cluster://"+strings.Join(c.Addrs(), ",")
+	opts := []redlock.Option{redlock.WithKeyPrefix("{b}:"), redlock.WithFailoverGuard(time.Minute), redlock.WithNodeTimeout(time.Second)}
+
+	s := look(t, url, opts...)
+	assert.Equal(t, "master up", s.members[shard.Master.Addr()])
+	assert.Contains(t, s.seen["witness"], "the cluster has 1")
+	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
+	assert.NotContains(t, s.seen, "slots")
+
+	order(t, shard.Master, "ACL SETUSER default -asking")
+	assert.Equal(t, "ASKING is denied by the master "+shard.Master.Addr(), look(t, url, opts...).seen["slots"])
+
+	require.NoError(t, shard.Master.Kill())
+	for _, nodes := range []string{url, shard.Replicas[0].Addr()} {
+		assert.Len(t, look(t, nodes, opts...).members, 3, "the replicas list the members: %s", nodes)
+	}
+}
+
+func TestAReplicaIsAValidAddressForItsCluster(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 3)
+	require.NoError(t, err)
+	replicas := c.Shards[0].Replicas
+	require.NoError(t, replicas[1].Kill())
+	require.NoError(t, replicas[2].Kill())
+	s := look(t, replicas[0].Addr(), redlock.WithKeyPrefix("{b}:"), redlock.WithFailoverGuard(time.Minute), redlock.WithNodeTimeout(time.Second))
+	assert.NotContains(t, s.seen, "role")
+	assert.Contains(t, s.Verdict.Advice, "start each member")
+}
+
+func TestAClusterInTroubleIsNotAdvisedTheRestartGuard(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 1,
+		"user nomyid on >sesame ~* &* +@all -cluster +cluster|slots +cluster|nodes", "user nonodes on >sesame ~* &* +@all -cluster +cluster|slots +cluster|myid")
+	require.NoError(t, err)
+	m, tagged := c.Shards[0].Master, redlock.WithKeyPrefix("{b}:")
+	for _, user := range []string{"nomyid", "nonodes"} {
+		s := look(t, "redis://"+user+":sesame@"+m.Addr(), tagged, redlock.WithFailoverGuard(time.Minute))
+		assert.Contains(t, s.Verdict.Advice, "+cluster|myid +cluster|nodes", user)
+		assert.NotContains(t, fmt.Sprint(s.Findings), "use WithRestartGuard", user)
+	}
+
+	order(t, m, "CLUSTER DELSLOTS 3300") // This is the slot of the prefix.
+	s := look(t, m.Addr(), tagged, redlock.WithNodeTimeout(300*time.Millisecond))
+	assert.Contains(t, s.seen["scripts"], "CLUSTERDOWN")
+	assert.Contains(t, fmt.Sprint(s.Findings), "use WithFailoverGuard")
+	assert.NotContains(t, fmt.Sprint(s.Findings), "use WithRestartGuard")
 }
