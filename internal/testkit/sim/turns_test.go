@@ -7,7 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var missedAim = regexp.MustCompile(`^(overtaken|idle):`)
+var (
+	missedAim = regexp.MustCompile(`^(overtaken|idle):`)
+	firm      = regexp.MustCompile(`^(too many holders|cost):|fails on healthy nodes`)
+)
 
 // TestWaitersTakeTurns plays contention for a lock, for a shared lock and for a semaphore. Processes
 // are near or distant, have one caller or many, and stop or crash; some callers give up. One referee
@@ -27,8 +30,7 @@ func TestWaitersTakeTurns(t *testing.T) {
 	s := newSearch(t, fewContests, func(seed uint64) *record {
 		r := playContest(seed)
 		if *histories != 1 && missedAim.MatchString(r.violation) {
-			r.violation = ""
-			r.counts["missed an aim"]++
+			r.only(firm).counts["missed an aim"]++
 		}
 		return r
 	})
