@@ -60,14 +60,20 @@ type localQueue struct {
 	asking atomic.Int64
 }
 
-// note records what the head has met, for the callers behind it.
-func (l *localQueue) note(m *miss, now time.Duration) {
+// noteAttempt records a failed attempt of the head. Only attempts tell when an outage begins or
+// ends: the queue's node may be among the minority that is left.
+func (l *localQueue) noteAttempt(m *miss, now time.Duration) {
 	switch {
 	case !m.isOutage():
 		l.outage = 0
 	case l.outage == 0:
 		l.outage = max(now, 1)
 	}
+	l.note(m, now)
+}
+
+// note records what the head has met, for the callers behind it.
+func (l *localQueue) note(m *miss, now time.Duration) {
 	if m.is(ErrTaken) {
 		l.takenAt.Store(int64(max(now, 1)))
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestManyCallersRetrySlowlyDuringAnOutageAndGoOnSoonAfterIt(t *testing.T) {
@@ -84,4 +86,24 @@ func TestADeadlineWithinAUsualRoundTripIsNoOutage(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		requireOutcome(t, err, nil)
 	})
+}
+
+func TestAnOutageIsToleratedOnceThoughTheQueuesNodeSurvivesIt(t *testing.T) {
+	for survivor := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			c := harness.NewCluster(t, 3)
+			harness.Acquired(t, harness.NewLocker(t, c), job, redlock.WithTTL(time.Hour))
+			l := harness.NewLocker(t, c, redlock.WithOutageTolerance(time.Second))
+			var all sync.WaitGroup
+			for range 10 {
+				all.Go(func() {
+					_, err := l.Acquire(t.Context(), job)
+					assert.ErrorIs(t, err, redlock.ErrNoQuorum)
+				})
+			}
+			time.Sleep(100 * time.Millisecond)
+			harness.Each(c, []int{(survivor + 1) % 3, (survivor + 2) % 3}, (*redlocktest.Node).Stop)
+			assert.Less(t, harness.Took(all.Wait), 5*time.Second)
+		})
+	}
 }

@@ -97,7 +97,7 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 			return nil, m
 		}
 		s.last = m
-		s.line.note(m, s.locker.now())
+		s.line.noteAttempt(m, s.locker.now())
 		switch {
 		case m.fatal, m.isOutage() && s.tolerance() <= 0, s.config.MaxAttempts > 0 && s.seeker.isLast(attempt, m):
 			return nil, m
