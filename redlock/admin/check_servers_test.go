@@ -233,7 +233,7 @@ func TestAClusterInTroubleIsNotAdvisedTheRestartGuard(t *testing.T) {
 	}
 
 	order(t, m, "CLUSTER DELSLOTS 3300") // This is the slot of the prefix.
-	s := look(t, m.Addr(), tagged, redlock.WithNodeTimeout(300*time.Millisecond))
+	s := look(t, m.Addr(), tagged)
 	assert.Contains(t, s.seen["scripts"], "CLUSTERDOWN")
 	assert.Contains(t, fmt.Sprint(s.Findings), "use WithFailoverGuard")
 	assert.NotContains(t, fmt.Sprint(s.Findings), "use WithRestartGuard")
