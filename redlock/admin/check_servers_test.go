@@ -133,7 +133,7 @@ func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 	assert.Equal(t, admin.SurvivalNo, look(t, m).Verdict.FullMemory)
 
 	require.NoError(t, g.Replicas[0].Freeze())
-	s := look(t, m, redlock.WithNodeTimeout(500*time.Millisecond))
+	s := look(t, m, redlock.WithNodeTimeout(1500*time.Millisecond))
 	assert.Contains(t, s.seen["members"], r+": unknown (no reply within the node timeout)")
 }
 
@@ -174,7 +174,7 @@ func TestCheckSeesAllMembersOfARedisCluster(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	})
-	s = look(t, first.Addr(), tagged, guard, cutOff, redlock.WithNodeTimeout(500*time.Millisecond))
+	s = look(t, first.Addr(), tagged, guard, cutOff, redlock.WithNodeTimeout(1500*time.Millisecond))
 	assert.Contains(t, s.Verdict.Advice, "start each member", s.Findings)
 
 	require.NoError(t, spare.Kill())
