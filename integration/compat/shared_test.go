@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"testing"
 	"time"
@@ -17,13 +18,18 @@ import (
 
 var shared = redlock.WithShared(true)
 
-// locker has the options of a peer, and runs the current code in this process.
+// locker has the options of a peer, and runs the current code in this process. It knows all
+// servers, and so it queues at the same node as a peer does after [rollout.connect].
 func (r rollout) locker(t *testing.T) *redlock.Locker {
 	t.Helper()
 	l, err := redlock.New(r.addrs, redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
 		redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, l.Close()) })
+	name := t.Name() + "/" + rand.Text()
+	_, err = l.TryAcquire(t.Context(), name)
+	require.NoError(t, err)
+	r.awaitCount(t, len(r.addrs), 1, "EXISTS", name)
 	return l
 }
 
