@@ -23,7 +23,7 @@ var (
 	// ErrOverloaded is the cause when too many calls are waiting for the node.
 	ErrOverloaded = errors.New("too many calls are waiting for this node")
 	// ErrRestarted is the cause when the restart guard keeps a node from granting locks.
-	ErrRestarted = errors.New("restart guard: the node may have forgotten locks, and grants none yet")
+	ErrRestarted = refusal.ErrRestarted
 	// ErrUnwanted is the cause when a call was not sent because its operation had ended.
 	ErrUnwanted = errors.New("outcome was certain before the call was sent")
 )

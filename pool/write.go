@@ -7,6 +7,7 @@ import (
 	"runtime"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -149,7 +150,7 @@ func (p *Pool) refusedLocked(c *Call) error {
 	case p.link.sharded && c.setsSeveralNames():
 		return errSeveralNames
 	case p.quarantineEnd > 0 && p.config.Clock.Elapsed() < p.quarantineEnd:
-		return ErrRestarted
+		return &refusal.RestartedError{Left: max(p.quarantineEnd-p.config.Clock.Elapsed(), 1)}
 	case c.acquires() && p.window.crowded && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2:
 		return ErrOverloaded // the reply would be late
 	}

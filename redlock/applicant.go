@@ -203,7 +203,7 @@ func (a *applicant) allTaken(until time.Duration) *miss {
 }
 
 func (a *applicant) isLast(attempt int, m *miss) bool {
-	return a.lastRound || !m.is(ErrTaken) && attempt >= a.config.MaxAttempts
+	return a.config.MaxAttempts > 0 && (a.lastRound || !m.is(ErrTaken) && attempt >= a.config.MaxAttempts)
 }
 
 // awaitTurn takes no miss before the first attempt.

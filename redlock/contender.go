@@ -48,11 +48,16 @@ func (c *contender) begin(ctx context.Context) {
 
 func (c *contender) try(ctx context.Context) (*Lock, *miss) {
 	k, m := c.locker.attempt(ctx, c.target)
+	if m != nil && m.Pause > 0 && c.config.WaitForGuard && c.config.Lateness() > 0 {
+		m = m.with(c.locker.look(ctx, c.keys[0])) // A rival's pause may be shorter.
+	}
 	c.hasTurn, c.sawTaken = false, c.sawTaken || m != nil && m.is(ErrTaken)
 	return k, m
 }
 
-func (c *contender) isLast(attempt int, _ *miss) bool { return attempt >= c.config.MaxAttempts }
+func (c *contender) isLast(attempt int, _ *miss) bool {
+	return c.config.MaxAttempts > 0 && attempt >= c.config.MaxAttempts
+}
 
 func (c *contender) awaitTurn(ctx context.Context, m *miss) {
 	if !c.isHead && c.waitedBehindReader(ctx) {

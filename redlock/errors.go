@@ -65,8 +65,8 @@ type QuorumError struct {
 	// that one refused a reader because a writer is waiting.
 	Readers, WriterWaits bool
 
-	// Pause is for how much longer [WithFailoverGuard] kept a quorum from granting locks at the time
-	// of the attempt. It is 0 if the guard was not what prevented a quorum.
+	// Pause is for how much longer [WithFailoverGuard] or [WithRestartGuard] kept a quorum from granting
+	// locks at the time of the attempt. It is 0 if no guard was what prevented a quorum.
 	Pause time.Duration
 
 	// The votes. Failed counts the nodes that failed and those whose outcome is

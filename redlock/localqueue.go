@@ -24,13 +24,14 @@ type localKey struct {
 	outageTolerance time.Duration
 	delay           int // the number of bits of the longest retry delay
 	shared          bool
+	waitsForGuard   bool // a pause of the restart guard is no outage for its callers
 	permits         bool // keys is that of a semaphore
 	rounds          bool // and its callers wait for a limited number of rounds
 }
 
 func (t *target) localKey() localKey {
 	delay := bits.Len64(uint64(max(t.config.MaxDelay, DefaultMaxRetryDelay)))
-	key := localKey{keys: t.keys[0], outageTolerance: t.config.OutageTolerance, delay: delay, shared: t.config.Shared}
+	key := localKey{keys: t.keys[0], outageTolerance: t.config.OutageTolerance, delay: delay, shared: t.config.Shared, waitsForGuard: t.config.WaitForGuard}
 	if len(t.keys) > 1 {
 		key.keys = scripts.Reserved + quoted(t.keys) // no single key begins like that
 	}

@@ -122,12 +122,16 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 		return nil, err
 	}
 	defer l.ops.Done()
-	c := l.newContender(t)
-	get := c.tryOnce
-	if wait {
-		get = c.seek
+	var k *Lock
+	var m *miss
+	switch {
+	case t.config.Once:
+		k, m = l.newCandidate(t).seek(ctx)
+	case wait:
+		k, m = l.newContender(t).seek(ctx)
+	default:
+		k, m = l.newContender(t).tryOnce(ctx)
 	}
-	k, m := get(ctx)
 	return l.handOut(k, t, m.err())
 }
 

@@ -30,6 +30,8 @@ type miss struct {
 	surveyed      time.Duration // set if a survey has found that no permit can be free for so long
 	busy          []string      // names to queue for: each keeps a quorum from being free, unless only all of Held do
 	pauseEnd      time.Duration // on the clock of the Locker
+	freeAt        time.Duration // see [sighting]
+	awaitsPause   bool          // the caller waits for the end of Pause, instead of taking it for an outage
 	fatal         bool          // so many nodes fail for good that trying again is pointless
 	slotMoves     bool          // a quorum could vote if a cluster were not moving the slot
 	foreignHolder bool          // the holder whose TTL is given uses another library, which wakes nobody
@@ -51,9 +53,9 @@ func (m *miss) err() error {
 // is reports whether this is the outcome. errors.Is would also look at the errors of the nodes.
 func (m *miss) is(outcome error) bool { return m.Outcome == outcome } //nolint:errorlint // see above
 
-// paused reports whether the nodes are healthy, and only ask the caller to wait: for the failover
-// guard, or until a slot has moved.
-func (m *miss) paused() bool { return m.Pause > 0 || m.slotMoves }
+// paused reports whether the nodes are healthy, and only ask the caller to wait: for a guard,
+// or until a slot has moved.
+func (m *miss) paused() bool { return m.awaitsPause || m.slotMoves }
 
 func (m *miss) isOutage() bool { return m.is(ErrNoQuorum) && !m.paused() }
 
@@ -64,6 +66,24 @@ func (m *miss) quorumReplied() bool { return m.Granted+m.Refused >= m.Quorum }
 func (m *miss) asOutage() *miss {
 	c := *m
 	c.Outcome, c.Detail = ErrNoQuorum, "too few had replied by the deadline"
+	return &c
+}
+
+// undecided returns a copy for a caller that cannot tell whether another one has run its job.
+func (m *miss) undecided(why string) *miss {
+	c := *m
+	c.Outcome, c.Detail = ErrNoQuorum, why
+	return &c
+}
+
+// with returns a copy that also has what a look has shown after the attempt.
+func (m *miss) with(seen sighting) *miss {
+	c := *m
+	c.freeAt = seen.freeAt
+	if key := seen.onQuorum; key.Held {
+		c.Outcome, c.Detail, c.Pause, c.awaitsPause = ErrTaken, "", 0, false
+		c.Held, c.busy, c.Owner, c.TTL = c.Names[:1], c.Names[:1], token.Owner(key.Value), key.TTL
+	}
 	return &c
 }
 
@@ -132,23 +152,27 @@ func (r *request) failureLocked(outcome error) *miss {
 	}
 	m.fatal = permanent > t.Nodes-t.Quorum()
 	m.slotMoves = moving > 0 && m.Failed-moving <= t.Nodes-t.Quorum()
-	m.describePause(r.lock.now)
+	m.describePause(r.lock.now, r.lock.config.WaitForGuard)
 	m.describeHolders(r.refusals, t.Outstanding())
 	return m
 }
 
-// describePause sets m.Pause if the end of the failover guard's pause would end the outage.
-func (m *miss) describePause(now time.Duration) {
+// describePause sets m.Pause if the end of the guards' pauses would end the outage. Every caller
+// waits for the failover guard, but only one with [WithWaitForGuard] for the restart guard.
+func (m *miss) describePause(now time.Duration, waitForGuard bool) {
 	var pauses []time.Duration
+	awaited := 0
 	for _, n := range m.Nodes {
-		if paused := (*pool.PausedError)(nil); errors.As(n.Err, &paused) {
-			pauses = append(pauses, paused.Left)
+		if failover := (*pool.PausedError)(nil); errors.As(n.Err, &failover) {
+			pauses, awaited = append(pauses, failover.Left), awaited+1
+		} else if restart := (*refusal.RestartedError)(nil); errors.As(n.Err, &restart) {
+			pauses = append(pauses, restart.Left)
 		}
 	}
 	slices.Sort(pauses)
 	if lacking := m.Failed - (len(m.Nodes) - m.Quorum); lacking > 0 && lacking <= len(pauses) {
-		m.Pause = pauses[lacking-1]
-		m.pauseEnd = now + m.Pause
+		m.Pause, m.pauseEnd = pauses[lacking-1], now+pauses[lacking-1]
+		m.awaitsPause = waitForGuard || lacking <= awaited
 	}
 }
 

@@ -207,11 +207,13 @@ func WithFailoverGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.FailoverGuard = maxTTL })
 }
 
-// WithWaitForGuard makes Acquire and Do wait out a pause of [WithFailoverGuard] beyond [WithMaxWait],
-// which then starts again. The context still ends the wait. Default off.
+// WithWaitForGuard makes Acquire and Do wait out a pause of [WithFailoverGuard] or [WithRestartGuard]
+// beyond [WithMaxWait], which then starts again. The context still ends the wait. Default off, and on
+// in [Locker.DoOnce].
 //
 // A scheduled job needs it: its wait must be shorter than [WithMinHold], and the pause is always longer.
-// A caller that has found the lock taken does not wait again, so that the job does not run twice.
+// So that the job does not run twice, a caller does not wait again if it has found the lock taken, or
+// could not see the nodes for so long that it may have missed a run.
 func WithWaitForGuard(on bool) LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.WaitForGuard = on })
 }

@@ -7,91 +7,19 @@ import (
 	"hash/fnv"
 	"io"
 	"log"
-	"math/rand/v2"
 	"os"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// everyTenMinutes runs a job on one replica of a service, although every replica
-// calls it when its own clock says that it is time.
-//
-// The lock is kept for a minute even if the job takes a second. That must be
-// longer than the replicas' clocks differ plus the longest wait, or a replica
-// whose clock is behind repeats the job; and it must be shorter than the period.
-//
-// Replicas wait a little, and do not make a single attempt: at the same moment
-// they could split the votes, and then nobody would run the job.
-func everyTenMinutes(ctx context.Context, locker *redlock.Locker, job func(ctx context.Context) error) error {
-	err := locker.Do(ctx, "report", func(ctx context.Context, _ *redlock.Lock) error {
-		return job(ctx) // ctx ends if the lock is lost: another replica may then run the job
-	}, redlock.WithMaxWait(2*time.Second), redlock.WithMinHold(time.Minute))
-	if errors.Is(err, redlock.ErrTaken) {
-		return nil // another replica runs it, or has run it
-	}
-	return err
-}
-
 // The recipes of the examples are copied, so they must survive what the library
 // survives.
-
-func TestTheCronRecipeRunsTheJobOncePerPeriodOnTenReplicas(t *testing.T) {
-	const period = 10 * time.Minute
-	for name, test := range map[string]struct {
-		takes time.Duration
-		fault func(*redlocktest.Cluster)
-	}{
-		"a job of no time":                           {takes: 0},
-		"a job of 3 seconds":                         {takes: 3 * time.Second},
-		"longer than any wait, TTL and minimum hold": {takes: 5 * time.Minute},
-		"one node is down":                           {fault: func(c *redlocktest.Cluster) { c.Node(0).Stop() }},
-		"one node hangs":                             {fault: func(c *redlocktest.Cluster) { c.Node(0).Hang() }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(parallel(t), func(t *testing.T) {
-				c := newCluster(t, 3)
-				const periods = 2
-				var runs [periods]atomic.Int32
-				ended := make(chan error)
-				start := time.Now()
-				for i := range 10 {
-					l := newLocker(t, c)
-					behind := time.Duration(0) // three clocks are right
-					if i >= 3 {
-						behind = rand.N(50 * time.Second)
-					}
-					go func() {
-						for n := range periods {
-							time.Sleep(time.Until(start.Add(time.Duration(n+1)*period + behind)))
-							ended <- everyTenMinutes(t.Context(), l, func(ctx context.Context) error {
-								runs[n].Add(1)
-								time.Sleep(test.takes)
-								return ctx.Err() // the wait's end is not the job's
-							})
-						}
-					}()
-				}
-				if test.fault != nil {
-					test.fault(c)
-				}
-				for range 10 * periods {
-					require.NoError(t, <-ended)
-				}
-				for n := range runs {
-					assert.EqualValues(t, 1, runs[n].Load(), "period %d", n)
-				}
-			})
-		})
-	}
-}
 
 func TestTheWorkersOfTheRecipeOutliveAnOutage(t *testing.T) {
 	log.SetOutput(io.Discard) // they log each failure
@@ -216,24 +144,4 @@ func TestEachNameHasItsClusterInEveryProcess(t *testing.T) {
 		used[locker]++
 	}
 	require.Len(t, used, 3)
-}
-
-func TestTheCronRecipeSaysWhatWentWrong(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 3)
-		l := newLocker(t, c)
-		err := everyTenMinutes(t.Context(), l, func(ctx context.Context) error {
-			each(c, upTo(3), func(n *redlocktest.Node) { n.Delete("report") })
-			<-ctx.Done()
-			return nil
-		})
-		require.ErrorIs(t, err, redlock.ErrLost)
-
-		each(c, upTo(2), (*redlocktest.Node).Stop)
-		err = everyTenMinutes(t.Context(), l, func(context.Context) error {
-			t.Error("called without a quorum")
-			return nil
-		})
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	})
 }

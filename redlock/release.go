@@ -65,7 +65,7 @@ func (k *Lock) releaseLocked(now time.Duration) {
 		k.visitQueuesLocked()
 		k.endLocked(now, ErrReleased) // before anything deletes the keys: then another client may have the lock
 	}
-	k.deleteLocked(now, k.attempt.began+k.config.MinHold)
+	k.deleteLocked(now, k.config.KeepUntil(k.attempt.began, now))
 }
 
 // visitQueuesLocked makes the release go to where others queue, so that the next is woken, even if none of

@@ -11,7 +11,7 @@ import (
 )
 
 // This file is the path of Acquire, for locks, readers and permits alike. It has the maximum wait,
-// the tolerance of outages, the pauses of the guard and the limit on concurrent attempts.
+// the tolerance of outages, the pauses of the guards and the limit on concurrent attempts.
 
 // maxCompeting bounds the attempts in flight of callers who wait. It is far more than the nodes need
 // to be busy. If a process that waits for many thousand locks asked for all of them at once, the
@@ -19,7 +19,7 @@ import (
 const maxCompeting = 128
 
 // A seeker knows what to try, and where to queue. A [contender] seeks a lock, as a writer or a
-// reader, and an [applicant] seeks any permit of a semaphore.
+// reader, an [applicant] any permit of a semaphore, and a [candidate] the lock of a job that runs once.
 type seeker interface {
 	// selfWait returns a miss if the caller would wait for itself.
 	selfWait(context.Context) *miss
@@ -27,7 +27,7 @@ type seeker interface {
 	begin(context.Context)
 	// try makes an attempt. It returns a lock or a miss.
 	try(context.Context) (*Lock, *miss)
-	// isLast reports whether [WithMaxAttempts] allows nothing after the attempt with this number.
+	// isLast reports whether the caller gives up after the attempt with this number.
 	isLast(attempt int, m *miss) bool
 	// awaitTurn returns when the next attempt is due, after one that has met other holders.
 	awaitTurn(context.Context, *miss)
@@ -51,6 +51,7 @@ type search struct {
 
 	// sawTaken says that a rival has had the lock during the call. It stays false for permits.
 	sawTaken bool
+	freeAt   time.Duration // when a look has last shown that nobody has the lock, or 0
 }
 
 // seek gets the lock, waiting as the options say.
@@ -96,10 +97,10 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 		case m.abort != nil:
 			return nil, m
 		}
-		s.last = m
+		s.last, s.freeAt = m, max(s.freeAt, m.freeAt)
 		s.line.noteAttempt(m, s.locker.now())
 		switch {
-		case m.fatal, m.isOutage() && s.tolerance() <= 0, s.config.MaxAttempts > 0 && s.seeker.isLast(attempt, m):
+		case m.fatal, m.isOutage() && s.tolerance() <= 0, s.seeker.isLast(attempt, m):
 			return nil, m
 		case m.is(ErrTaken):
 			s.locker.pacer.reachedQuorum()
@@ -190,25 +191,32 @@ func (s *search) awaitPause(ctx context.Context, m *miss) {
 // pauseRetry is how often a waiter retries during a pause. Failed nodes may return before it ends.
 // A rival may then run the job, and its minimum hold must not fit between two attempts.
 func (s *search) pauseRetry() time.Duration {
-	if s.config.MinHold == 0 {
-		return time.Second
+	if late := s.config.Lateness(); late > 0 {
+		return min(time.Second, max(late/2, DefaultMinRetryDelay))
 	}
-	return min(time.Second, max(s.config.MinHold/2, DefaultMinRetryDelay))
+	return time.Second
 }
 
 // watchPause makes single attempts during the pause that a miss has met. It returns nothing if the
 // caller should begin to wait again.
+//
+// Rivals may reach other nodes, or have a shorter pause. So the caller of a scheduled job gives up
+// when it has not seen the lock free for so long that a whole run could have passed it by.
 func (s *search) watchPause(ctx context.Context, pause *miss) (*Lock, *miss) {
-	for l := s.locker; ; {
+	for l, last := s.locker, pause; ; {
+		s.freeAt = max(s.freeAt, last.freeAt)
 		l.await(ctx, nil, time.After(min(pause.pauseEnd-l.now(), s.pauseRetry())))
-		if s.isOver(ctx) {
+		switch late := s.config.Lateness(); {
+		case s.isOver(ctx):
 			return nil, s.interrupted(ctx, pause)
-		}
-		if l.now() >= pause.pauseEnd {
+		case late > 0 && (s.freeAt == 0 || l.now()-s.freeAt > late):
+			return nil, last.undecided("another caller may have run the job during the pause of the guard")
+		case l.now() >= pause.pauseEnd:
 			return nil, nil
 		}
-		if k, m := s.tryOnce(ctx); k != nil || s.sawTaken {
-			return k, m
+		var k *Lock
+		if k, last = s.tryOnce(ctx); k != nil || s.sawTaken || last.abort != nil {
+			return k, last
 		}
 	}
 }

@@ -45,6 +45,8 @@ type Lock struct {
 	Owner           string
 	Compat          Compat
 	Exclusive       string // see [Exclusive]
+	Once            bool   // see [Once]
+	Window          time.Duration
 }
 
 // Compat is how the locks of another library differ from ours.

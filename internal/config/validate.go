@@ -58,6 +58,9 @@ func (c *Locker) Validate() error {
 
 // Validate returns the first thing that is wrong with the options.
 func (c *Lock) Validate() error {
+	if err := c.validateWindow(); err != nil {
+		return err
+	}
 	usable := c.TTL - clock.Drift(c.TTL, c.DriftFactor)
 	label := token.CheckOwner(c.Owner)
 	switch {
@@ -108,12 +111,18 @@ func (c *Lock) Validate() error {
 // CheckGuards returns an error if a lock could outlast a guard. It is asked for each lock, because a
 // Locker that only looks at locks never uses its defaults.
 func (c *Locker) CheckGuards(lock *Lock) error {
-	const format = "%s(%v): shorter than WithTTL or WithMinHold of a lock, %v"
-	switch n, least := &c.Node, max(lock.TTL, lock.MinHold); {
-	case n.RestartGuard != 0 && n.RestartGuard < least:
-		return Errorf(format, "WithRestartGuard", n.RestartGuard, least)
-	case n.FailoverGuard != 0 && n.FailoverGuard < least:
-		return Errorf(format, "WithFailoverGuard", n.FailoverGuard, least)
+	for _, guard := range [...]struct {
+		option string
+		length time.Duration
+	}{{"WithRestartGuard", c.Node.RestartGuard}, {"WithFailoverGuard", c.Node.FailoverGuard}} {
+		switch least := max(lock.TTL, lock.MinHold); {
+		case guard.length == 0:
+		case lock.Once && guard.length < lock.Hold():
+			return Errorf("window %v: the lock is kept for %v, which is longer than %s(%v); shorten the window, or lengthen the guard in every client",
+				lock.Window, lock.Hold(), guard.option, guard.length)
+		case guard.length < least:
+			return Errorf("%s(%v): shorter than WithTTL or WithMinHold of a lock, %v", guard.option, guard.length, least)
+		}
 	}
 	return nil
 }

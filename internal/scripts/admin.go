@@ -19,6 +19,9 @@ func Inspect(key string) *Call {
 	return call
 }
 
+// Peek is [Inspect] without the side keys.
+func Peek(key string) *Call { return newCall(inspect, []string{key}) }
+
 // Guardable fails if the failover guard could not work on the server of the key.
 func Guardable(key string) *Call { return newCall(guardable, []string{key}) }
 

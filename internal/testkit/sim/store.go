@@ -97,11 +97,25 @@ func (s *Store) Run(script *scripts.Script, keys, args []string) any {
 		return s.permits(keys, args)
 	case "survey":
 		return s.survey(keys)
+	case "inspect":
+		return s.peek(keys[0])
 	}
 	panic("sim: no script " + script.Name)
 }
 
 // Set sets a key to a string. Without a positive ttl it does not expire.
+// peek is inspect.lua without side keys.
+func (s *Store) peek(key string) any {
+	e, ok := s.find(key)
+	switch {
+	case !ok:
+		return []any{[]byte{}, int64(-2), int64(0), int64(0)}
+	case e.list:
+		return []any{[]byte(wrongType), int64(-3), int64(0), int64(0)}
+	}
+	return []any{[]byte(e.value), s.pttl(e), int64(0), int64(0)}
+}
+
 func (s *Store) Set(key, value string, ttl time.Duration) {
 	e := entry{value: value}
 	if ttl > 0 {

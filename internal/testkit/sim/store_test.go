@@ -258,6 +258,7 @@ func (p *pair) semaphore(name string) {
 	p.node.SetClock(0) // The script expects a time after 1970 whose microseconds fit into a float.
 	p.store.SetClock(0)
 	p.run(scripts.Survey(someKeys[r.IntN(len(someKeys)):]))
+	p.run(scripts.Peek(pick(r, someKeys)))
 	for range 12 {
 		process := pick(r, []string{someTokens[0], someTokens[0], someTokens[0], someTokens[1]})
 		waiter := scripts.Waiter(process, pick(r, []string{"1", "2"}), pick(r, []time.Duration{10 * time.Millisecond, 60 * time.Millisecond}))

@@ -1,0 +1,368 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+const (
+	window     = time.Minute
+	windowWait = 5 * time.Second // what DoOnce derives from it
+)
+
+// cronJob counts its runs.
+type cronJob struct {
+	takes time.Duration
+	runs  atomic.Int32
+}
+
+func (j *cronJob) work(ctx context.Context, _ *redlock.Lock) error {
+	j.runs.Add(1)
+	time.Sleep(j.takes)
+	return ctx.Err()
+}
+
+func (j *cronJob) once(t *testing.T, l *redlock.Locker, opts ...redlock.LockOption) (bool, error) {
+	t.Helper()
+	return l.DoOnce(t.Context(), job, window, j.work, opts...)
+}
+
+func (j *cronJob) requireRuns(t *testing.T, l *redlock.Locker, want bool) {
+	t.Helper()
+	ran, err := j.once(t, l)
+	require.NoError(t, err)
+	require.Equal(t, want, ran)
+}
+
+func TestDoOnceRunsAJobOncePerPeriodOnTenReplicas(t *testing.T) {
+	const period, periods = 10 * time.Minute, 2
+	for name, test := range map[string]struct {
+		takes time.Duration
+		fault func(*redlocktest.Node)
+	}{
+		"a job of no time":       {takes: 0},
+		"longer than the window": {takes: 5 * time.Minute},
+		"one node is down":       {fault: (*redlocktest.Node).Stop},
+		"one node hangs":         {fault: (*redlocktest.Node).Hang},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c, j, start := newCluster(t, 3), &cronJob{takes: test.takes}, time.Now()
+				var replicas sync.WaitGroup
+				var reported [periods]atomic.Int32
+				for i := range 10 {
+					l, behind := newLocker(t, c), time.Duration(0)
+					if i >= 3 {
+						behind = window - rand.N(time.Duration(i-2)*time.Second)
+					}
+					replicas.Go(func() {
+						for n := range periods {
+							time.Sleep(time.Until(start.Add(time.Duration(n+1)*period + behind)))
+							if ran, err := j.once(t, l); assert.NoError(t, err) && ran {
+								reported[n].Add(1)
+							}
+						}
+					})
+				}
+				if test.fault != nil {
+					test.fault(c.Node(0))
+				}
+				replicas.Wait()
+				require.EqualValues(t, periods, j.runs.Load())
+				for n := range reported {
+					require.EqualValues(t, 1, reported[n].Load(), "period %d", n)
+				}
+			})
+		})
+	}
+}
+
+func TestDoOnceSkipsAtOnceAndRunsAgainAfterTheWindowAndTheWait(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 3), new(cronJob)
+		l := newLocker(t, c, redlock.WithMaxWait(0), redlock.WithMaxAttempts(1), redlock.WithMinHold(time.Hour))
+		ran, err := l.DoOnce(t.Context(), job, window, func(context.Context, *redlock.Lock) error { return errTest })
+		require.True(t, ran)
+		require.Equal(t, errTest, err)
+
+		time.Sleep(window + windowWait - 10*time.Millisecond)
+		require.Zero(t, took(func() { j.requireRuns(t, l, false) }))
+		time.Sleep(20 * time.Millisecond)
+		j.requireRuns(t, l, true)
+	})
+}
+
+func TestDoOnceRetriesAfterSplitVotes(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		for i, rival := range []string{"a", "b", "c"} {
+			c.Node(i).Set(job, rival, time.Second)
+		}
+		new(cronJob).requireRuns(t, l, true)
+	})
+}
+
+// The caller is cut off when it comes, and reaches the nodes again just before its wait is over.
+func TestACallerThatRetriesDoesNotRepeatTheJob(t *testing.T) {
+	for name, test := range map[string]struct{ takes, comes time.Duration }{
+		"at the end of the window": {0, window},
+		"at the end of a long job": {3 * window, 3*window - time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c, j := newCluster(t, 1), &cronJob{takes: test.takes}
+				runner, tap := newLocker(t, c), newWiretap(c)
+				var running sync.WaitGroup
+				defer running.Wait()
+				running.Go(func() { _, _ = j.once(t, runner) })
+				tap.OnDial(func(string) error { return errTest })
+				time.Sleep(test.comes)
+				time.AfterFunc(windowWait-2*time.Second, func() { tap.OnDial(nil) })
+				j.requireRuns(t, coldLocker(t, c, redlock.WithDialer(tap.Dial)), false)
+				require.EqualValues(t, 1, j.runs.Load())
+			})
+		})
+	}
+}
+
+func TestDoOnceDoesNotRepeatTheJobOfARunnerThatHasCrashed(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 3), new(cronJob)
+		crashing, late := newLocker(t, c), newLocker(t, c)
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() { _, _ = (&cronJob{takes: 2 * window}).once(t, crashing) })
+		time.Sleep(time.Second)
+		require.NoError(t, crashing.Close())
+		time.Sleep(window - 2*time.Second)
+		j.requireRuns(t, late, false)
+		time.Sleep(2 * windowWait)
+		j.requireRuns(t, late, true)
+	})
+}
+
+func TestDoOnceReportsAnErrorUnlessItHasSeenTheRunner(t *testing.T) {
+	for want, prepare := range map[string]func(*testing.T, *redlocktest.Cluster){
+		"refused":  func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Stop) },
+		"no reply": func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Hang) },
+		"no quorum shows": func(_ *testing.T, c *redlocktest.Cluster) {
+			c.Node(0).Stop()
+			c.Node(1).Set(job, "stray", time.Hour)
+		},
+		"never expires": func(_ *testing.T, c *redlocktest.Cluster) {
+			each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "other data", 0) })
+		},
+		"readers": func(t *testing.T, c *redlocktest.Cluster) {
+			t.Helper()
+			acquired(t, newLocker(t, c), job, redlock.WithShared(true))
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 3)
+				l := newLocker(t, c)
+				prepare(t, c)
+				require.InDelta(t, windowWait, took(func() {
+					ran, err := new(cronJob).once(t, l)
+					require.False(t, ran)
+					requireOutcome(t, err, redlock.ErrNoQuorum)
+					require.ErrorContains(t, err, want)
+				}), float64(time.Millisecond))
+			})
+		})
+	}
+}
+
+func TestDoOnceDoesNotTakeItsOwnKeyForARun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		tap := newWiretap(c)
+		l := newLocker(t, c, redlock.WithDialer(tap.Dial))
+		// The first attempt fails, and its key arrives after the cleanup.
+		c.Node(0).SetError("BUSY")
+		time.AfterFunc(time.Millisecond, func() {
+			tokens := tap.Tokens()
+			c.Node(0).Set(job, tokens[len(tokens)-1], window)
+			c.Node(0).SetError("")
+		})
+		ran, err := new(cronJob).once(t, l)
+		require.True(t, ran || err != nil, "nobody has run the job, and nobody is told")
+	})
+}
+
+func TestDoOnceDoesNotTakeTheCauseOfItsContextForASkip(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(redlock.ErrTaken)
+		_, err := newLocker(t, newCluster(t, 1)).DoOnce(ctx, job, window, new(cronJob).work)
+		require.ErrorIs(t, err, context.Canceled)
+	})
+}
+
+func TestDoOnceAndAMinimumHoldExcludeEachOther(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l, j := newLocker(t, newCluster(t, 3)), new(cronJob)
+		byHand := func() error {
+			return l.Do(t.Context(), job, j.work, redlock.WithMaxWait(5*time.Second), redlock.WithMinHold(time.Minute))
+		}
+		require.NoError(t, byHand())
+		time.Sleep(50 * time.Second)
+		j.requireRuns(t, l, false)
+		time.Sleep(time.Minute)
+		j.requireRuns(t, l, true)
+		time.Sleep(50 * time.Second)
+		require.ErrorIs(t, byHand(), redlock.ErrTaken)
+	})
+}
+
+func TestAMaximumHoldMayBeShorterThanTheWindow(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l, j := newLocker(t, newCluster(t, 1)), &cronJob{takes: 2 * time.Second}
+		_, err := j.once(t, l, redlock.WithMaxHold(time.Second))
+		require.ErrorIs(t, err, redlock.ErrLost)
+		time.Sleep(window - j.takes)
+		j.requireRuns(t, l, false)
+	})
+}
+
+func TestDoOnceRefusesWhatCannotWork(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l := coldLocker(t, newCluster(t, 1), redlock.WithRestartGuard(window))
+		for _, test := range []struct {
+			want   string
+			window time.Duration
+			option redlock.LockOption
+		}{
+			{"window 0s: less than 1s", 0, redlock.WithFencing(false)},
+			{"more than", math.MaxInt64, redlock.WithFencing(false)},
+			{"kept for 1m5s, which is longer than WithRestartGuard(1m0s); shorten the window", window, redlock.WithFencing(false)},
+			{"kept for 1m10s", 40 * time.Second, redlock.WithMaxWait(30 * time.Second)},
+			{"WithMaxWait(0s)", time.Second, redlock.WithMaxWait(0)},
+			{"WithMinHold(1s)", time.Second, redlock.WithMinHold(time.Second)},
+			{"WithShared(true)", time.Second, redlock.WithShared(true)},
+		} {
+			_, err := l.DoOnce(t.Context(), job, test.window, nil, test.option)
+			requireOutcome(t, err, redlock.ErrConfig)
+			require.ErrorContains(t, err, test.want)
+		}
+	})
+}
+
+// scheduled are the two ways to run a job on one replica. Both return nil after a skip.
+var scheduled = map[string]func(*testing.T, *redlock.Locker, *cronJob) error{
+	"DoOnce": func(t *testing.T, l *redlock.Locker, j *cronJob) error {
+		t.Helper()
+		_, err := l.DoOnce(t.Context(), job, 4*time.Second, j.work)
+		return err
+	},
+	"by hand": func(t *testing.T, l *redlock.Locker, j *cronJob) error {
+		t.Helper()
+		err := l.Do(t.Context(), job, j.work, redlock.WithMaxWait(time.Second), redlock.WithMinHold(guardedTTL), redlock.WithWaitForGuard(true))
+		if errors.Is(err, redlock.ErrTaken) {
+			return nil
+		}
+		return err
+	},
+}
+
+func restarted(t *testing.T, nodes int) *redlocktest.Cluster {
+	t.Helper()
+	c := newCluster(t, nodes)
+	each(c, upTo(nodes), func(n *redlocktest.Node) { require.NoError(t, n.RestartEmpty()) })
+	return c
+}
+
+func restartGuarded(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	return coldLocker(t, c, append(opts, redlock.WithTTL(guardedTTL), redlock.WithRestartGuard(20*time.Second))...)
+}
+
+func TestAScheduledJobWaitsOutEitherGuard(t *testing.T) {
+	for way, schedule := range scheduled {
+		for guard, locker := range map[string]func(*testing.T, *redlocktest.Cluster, ...redlock.Option) *redlock.Locker{
+			"failover": guardedLocker, "restart": restartGuarded,
+		} {
+			t.Run(way+"/"+guard, func(t *testing.T) {
+				synctest.Test(parallel(t), func(t *testing.T) {
+					c, j := restarted(t, 3), new(cronJob)
+					var replicas sync.WaitGroup
+					for range 3 {
+						l := locker(t, c)
+						replicas.Go(func() { assert.NoError(t, schedule(t, l, j)) })
+						time.Sleep(time.Second)
+					}
+					replicas.Wait()
+					require.EqualValues(t, 1, j.runs.Load())
+				})
+			})
+		}
+	}
+}
+
+// A process that had a connection pauses from when it notices a restart, and a new one only from the
+// restart itself.
+func TestAReplicaWithALongerPauseDoesNotRepeatTheJob(t *testing.T) {
+	for way, schedule := range scheduled {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c, j := newCluster(t, 1), new(cronJob)
+				tap := newWiretap(c)
+				old := restartGuarded(t, c, redlock.WithDialer(tap.Dial))
+				acquired(t, old, "earlier")
+				tap.OnDial(func(string) error { return errTest })
+				require.NoError(t, c.Node(0).RestartEmpty())
+				time.Sleep(time.Minute)
+				tap.OnDial(nil)
+				time.Sleep(5 * time.Second)
+
+				var replicas sync.WaitGroup
+				replicas.Go(func() { assert.NoError(t, schedule(t, old, j)) })
+				time.Sleep(3 * time.Second)
+				require.Zero(t, j.runs.Load(), "the first replica has no pause")
+				require.NoError(t, schedule(t, restartGuarded(t, c), j))
+				replicas.Wait()
+				require.EqualValues(t, 1, j.runs.Load())
+			})
+		})
+	}
+}
+
+func TestAReplicaThatMayHaveMissedARunDuringAPauseGivesUp(t *testing.T) {
+	for way, schedule := range scheduled {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c, j := restarted(t, 1), new(cronJob)
+				time.AfterFunc(5*time.Second, c.Node(0).Hang)
+				time.AfterFunc(15*time.Second, c.Node(0).Resume)
+				err := schedule(t, restartGuarded(t, c), j)
+				requireOutcome(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "may have run the job")
+			})
+		})
+	}
+}
+
+func TestThePauseOfTheRestartGuardIsAnOutageUnlessTheCallerWaitsForIt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l := restartGuarded(t, restarted(t, 1))
+		_, err := l.Acquire(t.Context(), job)
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+		require.InDelta(t, 20*time.Second, requireQuorumError(t, err).Pause, float64(time.Millisecond))
+		_, err = l.Acquire(t.Context(), job, redlock.WithWaitForGuard(true))
+		require.NoError(t, err)
+	})
+}
