@@ -127,5 +127,3 @@ func Permanent(err error) bool {
 	}
 	return refusal.Of(err).Permanent()
 }
-
-func suspectError(cause error) error { return fmt.Errorf("node is suspect: %w", cause) }

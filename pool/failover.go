@@ -28,7 +28,7 @@ type PausedError struct {
 }
 
 func (e *PausedError) Error() string {
-	return fmt.Sprintf("failover guard: the server may have forgotten locks, and grants none for another %v", e.Left)
+	return fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart or its first use", refusal.RoundUp(e.Left))
 }
 
 // Is reports whether target is [ErrRestarted].

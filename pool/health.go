@@ -89,7 +89,7 @@ func (p *Pool) connected(l *link, err error) bool {
 // suspectLocked makes the node suspect, and fails the calls that wait.
 func (p *Pool) suspectLocked(cause error) (never deliveries) {
 	p.setHealthLocked(cause)
-	never.add(Result{Err: suspectError(cause)}, p.waiting.take()...)
+	never.add(Result{Err: cause}, p.waiting.take()...)
 	return never
 }
 

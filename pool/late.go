@@ -133,10 +133,9 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		}
 	}
 	if l.late > 0 {
-		silent := p.blame(l.endpoint, ErrTimeout)
-		cause = suspectError(silent)
+		cause = p.blame(l.endpoint, ErrTimeout)
 		if p.state == Up {
-			p.setHealthLocked(silent)
+			p.setHealthLocked(cause)
 			p.window.shrink(now, p.flight.len())
 			due = append(due, p.waiting[acquisitions].take()...)
 		}

@@ -73,11 +73,11 @@ func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration)
 		k.sendLocked(now, first(now))
 		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 	})
-	var tooLate <-chan time.Time
+	var overdue <-chan time.Time
 	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {
-		tooLate = time.After(useful - (k.locker.now() - k.attempt.began))
+		overdue = time.After(useful - (k.locker.now() - k.attempt.began))
 	}
-	k.locker.await(ctx, done, tooLate)
+	k.locker.await(ctx, done, overdue)
 }
 
 // conclude decides whether the caller gets the lock, and returns why not. Then the attempt is cleaned
@@ -116,6 +116,12 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 	return m
 }
 
+// Details of errors that several operations share.
+const (
+	keysGone = "the key was deleted, or another client has taken it"
+	tooLate  = "the nodes replied so late that too little of the TTL was left"
+)
+
 // restTimeout is how long an attempt waits for pending replies after nodes have failed. These replies
 // tell an outage from contention, and the error can say what is wrong with each node.
 const restTimeout = 25 * time.Millisecond
@@ -130,11 +136,11 @@ func (k *Lock) whyNotAcquired(ctx context.Context, phase lease.Phase) (detail st
 	case ended && t.Refused > 0 && !t.Unavailable():
 		return "", ErrTaken
 	case t.Granted >= t.Quorum():
-		return "a quorum granted, but too late", ErrNoQuorum
+		return tooLate, ErrNoQuorum
 	case ended:
 		return "", ErrNoQuorum
 	case t.Granted+t.Refused < t.Quorum():
-		return "too little of the TTL was left before a quorum replied", ErrNoQuorum
+		return "too little of the TTL was left before enough nodes had replied", ErrNoQuorum
 	}
 	return "", ErrTaken
 }
@@ -170,7 +176,7 @@ func (l *Locker) Resume(ctx context.Context, names []string, token string, opts 
 	}
 	k := l.newLock(t, token)
 	k.ask(ctx, "renew", k.lease.Resume)
-	return l.handOut(k, t, k.conclude(ctx, k.whyNotResumed).err())
+	return l.handOut(k, t, k.conclude(ctx, k.whyNotResumed))
 }
 
 // whyNotResumed returns why a lock was not taken over. A node may have a stray key of another client, so the lock is
@@ -182,9 +188,9 @@ func (k *Lock) whyNotResumed(ctx context.Context, phase lease.Phase) (detail str
 	}
 	switch {
 	case t.Denied():
-		return "the keys were gone or taken", ErrLost
+		return keysGone, ErrLost
 	case t.Granted >= t.Quorum():
-		return "a quorum granted, but too late", ErrNoQuorum
+		return tooLate, ErrNoQuorum
 	}
 	return "", ErrNoQuorum
 }

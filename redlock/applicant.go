@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -49,10 +50,10 @@ func (l *Locker) acquirePermit(ctx context.Context, name string, size int, opts 
 	k, m := a.seek(ctx)
 	for number, failed := range a.tried {
 		if number != a.latest {
-			_, _ = l.handOut(nil, a.targetOf(number), failed.err()) // This only tells the observer.
+			_, _ = l.handOut(nil, a.targetOf(number), failed) // This only tells the observer.
 		}
 	}
-	return l.handOut(k, a.targetOf(a.latest), m.err())
+	return l.handOut(k, a.targetOf(a.latest), m)
 }
 
 func (a *applicant) targetOf(number int) *target {
@@ -198,7 +199,7 @@ func (a *applicant) allTaken(until time.Duration) *miss {
 	if tried := a.tried[a.latest]; tried != nil && tried.is(ErrTaken) {
 		m = *tried
 	}
-	m.surveyed = until
+	m.surveyed, m.Detail = until, fmt.Sprintf("no permit of %q is free", a.semaphore.name)
 	return &m
 }
 

@@ -81,7 +81,7 @@ func (l *Locker) Shutdown(ctx context.Context) error {
 	select {
 	case <-returned:
 	case <-ctx.Done():
-		late = fmt.Errorf("redlock: shutdown: %w", lockctx.Ended(ctx))
+		late = fmt.Errorf("redlock: work under a lock had not ended when Shutdown gave up: %w", lockctx.Ended(ctx))
 	}
 	_ = l.Close() // it returns no error
 	return late
@@ -117,7 +117,7 @@ type innerError struct {
 }
 
 func (e *innerError) Error() string {
-	return fmt.Sprintf("redlock: while holding %s: %v", quoted(e.names), e.err)
+	return fmt.Sprintf("%v; this happened while %s was held", e.err, quoted(e.names))
 }
 func (e *innerError) Is(target error) bool { return target != ErrTaken && errors.Is(e.err, target) }
 func (e *innerError) As(target any) bool   { return errors.As(e.err, target) }

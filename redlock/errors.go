@@ -2,13 +2,9 @@ package redlock
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
-	"github.com/redquorum/go-redlock/internal/errtext"
-	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
 // The outcomes that callers branch on, with errors.Is.
@@ -39,13 +35,6 @@ type NodeError struct {
 	Err error
 }
 
-func (e *NodeError) Error() string {
-	if e.Err == nil {
-		return e.Addr + ": " + e.Op + ": done"
-	}
-	return e.Addr + ": " + e.Op + ": " + e.Err.Error()
-}
-
 func (e *NodeError) Unwrap() error { return e.Err }
 
 // QuorumError says why an operation on a quorum of nodes failed. It unwraps to one of the outcomes above, to every
@@ -69,6 +58,9 @@ type QuorumError struct {
 	// locks at the time of the attempt. It is 0 if no guard was what prevented a quorum.
 	Pause time.Duration
 
+	// Waited is how long the call took, if it was to acquire or resume a lock.
+	Waited time.Duration
+
 	// The votes. Failed counts the nodes that failed and those whose outcome is
 	// unknown; the rest had not answered when the outcome was certain.
 	Quorum, Granted, Refused, Failed int
@@ -77,50 +69,6 @@ type QuorumError struct {
 	Outcome error  // one of the sentinels above, usually of the last complete attempt; nil if nothing is known
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
-}
-
-// Error returns one line.
-func (e *QuorumError) Error() string {
-	var b strings.Builder
-	b.WriteString(strings.TrimSpace("redlock: " + e.Op + " " + quoted(e.Names))) // Publish has no names
-	if e.Ended != nil {
-		fmt.Fprintf(&b, ": %v", e.Ended)
-	}
-	if e.Outcome != nil {
-		fmt.Fprintf(&b, ": %s", strings.TrimPrefix(e.Outcome.Error(), "redlock: "))
-	}
-	if e.Detail != "" {
-		fmt.Fprintf(&b, ": %s", e.Detail)
-	}
-	if len(e.Held) > 0 && len(e.Names) > 1 {
-		fmt.Fprintf(&b, " (%s)", quoted(e.Held))
-	}
-	if e.Owner != "" {
-		fmt.Fprintf(&b, ": owner %q", e.Owner)
-	}
-	if e.Readers {
-		b.WriteString(": shared by readers")
-	}
-	if e.WriterWaits {
-		b.WriteString(": a writer is waiting for it")
-	}
-	if e.TTL == scripts.Forever {
-		b.WriteString(": the key never ends")
-	}
-	if e.Granted+e.Refused+e.Failed > 0 {
-		fmt.Fprintf(&b, ": %d granted of %d needed, %d refused, %d failed", e.Granted, e.Quorum, e.Refused, e.Failed)
-	}
-	var failed []error
-	for i := range e.Nodes {
-		// That a node refused or was not waited for is in the numbers already.
-		if n := &e.Nodes[i]; n.Err != nil && !errors.Is(n.Err, errHeld) && !errors.Is(n.Err, errPending) {
-			failed = append(failed, n)
-		}
-	}
-	if err := errtext.Join(failed); err != nil {
-		fmt.Fprintf(&b, ": %v", err)
-	}
-	return errtext.OneLine(b.String())
 }
 
 // Unwrap returns the outcome, the context's error and cause, and the node errors.
@@ -150,29 +98,13 @@ var (
 	errPending   = errors.New("no reply yet when the outcome was certain")
 )
 
-func quoted(names []string) string {
-	texts := make([]string, len(names))
-	for i, name := range names {
-		texts[i] = fmt.Sprintf("%q", name)
-	}
-	return strings.Join(texts, ", ")
-}
-
 // lossError says why a lock ended before it was released.
 type lossError struct {
-	names  []string
-	kind   LossReason
-	reason string
-	cause  error // the renewal that failed, or found out; nil if there was none
-	held   time.Duration
-}
-
-func (e *lossError) Error() string {
-	text := fmt.Sprintf("redlock: lock %s lost: %s", quoted(e.names), e.reason)
-	if e.cause != nil {
-		text += ": " + strings.TrimPrefix(e.cause.Error(), "redlock: ")
-	}
-	return text
+	names   []string
+	kind    LossReason
+	cause   *QuorumError // the renewal that failed, or found out; nil if there was none
+	held    time.Duration
+	maxHold time.Duration
 }
 
 func (e *lossError) Unwrap() []error {

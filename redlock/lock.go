@@ -210,9 +210,9 @@ func (k *Lock) expireLocked(now time.Duration) {
 		}
 		return
 	}
-	lost := &lossError{names: k.names, kind: LossExpired, reason: "expired", cause: k.failure}
+	lost := &lossError{names: k.names, kind: LossExpired, cause: k.failure}
 	if deadline < k.lease.Deadline() { // the nodes keep the keys for longer
-		lost.kind, lost.reason = LossMaxHold, "held for the maximum of "+k.config.MaxHold.String()
+		lost.kind, lost.maxHold = LossMaxHold, k.config.MaxHold
 	}
 	k.endLocked(deadline, lost)
 }

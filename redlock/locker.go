@@ -132,7 +132,7 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 	default:
 		k, m = l.newContender(t).tryOnce(ctx)
 	}
-	return l.handOut(k, t, m.err())
+	return l.handOut(k, t, m)
 }
 
 // begin begins a method, unless there is a reason to send nothing. Without an error, ops.Done ends the method.

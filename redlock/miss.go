@@ -45,9 +45,20 @@ func (m *miss) err() error {
 	case m.abort != nil:
 		return m.abort
 	}
+	return m.quorumError()
+}
+
+func (m *miss) quorumError() *QuorumError {
 	e := QuorumError(m.report)
 	e.Names, e.Held, e.Nodes = slices.Clone(e.Names), slices.Clone(e.Held), slices.Clone(e.Nodes)
 	return &e
+}
+
+// after returns a copy for a caller that has waited for so long.
+func (m *miss) after(waited time.Duration) *miss {
+	c := *m
+	c.Waited = waited
+	return &c
 }
 
 // is reports whether this is the outcome. errors.Is would also look at the errors of the nodes.
@@ -65,7 +76,7 @@ func (m *miss) quorumReplied() bool { return m.Granted+m.Refused >= m.Quorum }
 // asOutage returns a copy that puts the failure down to nodes that hang.
 func (m *miss) asOutage() *miss {
 	c := *m
-	c.Outcome, c.Detail = ErrNoQuorum, "too few had replied by the deadline"
+	c.Outcome, c.Detail = ErrNoQuorum, "the wait was over before enough nodes had replied"
 	return &c
 }
 

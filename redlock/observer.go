@@ -146,7 +146,11 @@ func (l *Locker) observe(ctx context.Context, observe func(context.Context, any)
 
 // handOut ends a method that acquires: the caller gets the lock, or the error. Only of a
 // lock that was handed out are its renewals, its loss and its release reported.
-func (l *Locker) handOut(k *Lock, t *target, err error) (*Lock, error) {
+func (l *Locker) handOut(k *Lock, t *target, m *miss) (*Lock, error) {
+	var err error
+	if m != nil {
+		err = m.after(l.now() - t.asked).err()
+	}
 	if len(l.config.Observers) > 0 {
 		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}
 		var lost *lossError // already: the process was paused

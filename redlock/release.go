@@ -167,7 +167,7 @@ func (k *Lock) releaseOutcomeLocked(t lease.Tally) error {
 		return nil
 	case t.Denied():
 		failed := k.release.failureLocked(ErrLost)
-		failed.Detail = "the keys were gone or taken"
+		failed.Detail = keysGone
 		return failed.err()
 	case !minHold && t.Granted+t.Refused >= t.Quorum():
 		// A quorum has no key of ours. That need not be a loss: nodes that never had one count as refusals. (With

@@ -12,7 +12,7 @@ import (
 // renewals is what a lock knows about its renewals. The lock's mutex guards it.
 type renewals struct {
 	renewal  *request      // the latest
-	failure  error         // why a renewal failed, until a quorum has granted that one or a later one
+	failure  *QuorumError  // why a renewal failed, until a quorum has granted that one or a later one
 	failedAt time.Duration // when that renewal began
 	retryAt  time.Duration // the end of the backoff after it
 	interval time.Duration // how old the promises of a quorum get before they are renewed
@@ -141,7 +141,7 @@ func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 		k.drawIntervalLocked()
 	case r.tallyLocked().Unavailable(), r.tallyLocked().Outstanding() == 0:
 		// Nothing is known to be lost. Until the deadline there is time to try again.
-		k.failure, k.failedAt = r.failureLocked(nil).err(), r.began
+		k.failure, k.failedAt = r.failureLocked(nil).quorumError(), r.began
 		k.retryAt = now + k.lease.TTL/retriesPerTTL + rand.N(k.lease.TTL/retriesPerTTL)
 		r.err = r.failureLocked(ErrNoQuorum).err()
 	default:
@@ -163,5 +163,5 @@ func (r *request) lossLocked() error {
 			kind = LossStolen
 		}
 	}
-	return &lossError{names: r.lock.names, kind: kind, reason: string(kind), cause: r.failureLocked(ErrLost).err()}
+	return &lossError{names: r.lock.names, kind: kind, cause: r.failureLocked(ErrLost).quorumError()}
 }

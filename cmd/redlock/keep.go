@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -16,8 +16,8 @@ var errRunningOut = errors.New("the lock is running out")
 
 // Why it does, when no renewal has failed.
 var (
-	errMaximum    = errors.New("it was held for the maximum")
-	errNotRenewed = errors.New("it was not renewed in time") // this process was paused
+	errMaximum    = errors.New("the maximum hold is nearly over")
+	errNotRenewed = errors.New("no renewal was made in time") // this process was paused
 )
 
 // keep returns a context of parent that ends when what runs under the lock has to stop: when the lock is lost, or when
@@ -38,7 +38,7 @@ func keep(parent context.Context, lock *redlock.Lock, grace, margin time.Duratio
 			case left <= 0:
 				lost := lock.Err()
 				if lost == nil {
-					lost = fmt.Errorf("%w: %s", errRunningOut, strings.TrimPrefix(why.Error(), "redlock: "))
+					lost = fmt.Errorf("%s; %w", errtext.Of(why), errRunningOut)
 				}
 				cancel(lost)
 				return

@@ -255,7 +255,7 @@ func classify(err error) Outcome {
 		}
 		found = id.outcome
 	}
-	if found == Lost && strings.Contains(err.Error(), " lost: "+string(redlock.LossExpired)) {
+	if found == Lost && strings.Contains(err.Error(), "renewed in time, so the lock is lost") {
 		return Expires // no clock of ours could tell: on a busy machine both may come late
 	}
 	return found

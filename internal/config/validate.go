@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -15,15 +14,9 @@ import (
 // ErrConfig is redlock.ErrConfig.
 var ErrConfig = errors.New("redlock: configuration refused")
 
-// refusalError is a refused option, name or node list.
-type refusalError struct{ what string }
-
-func (e *refusalError) Error() string        { return "redlock: " + e.what }
-func (e *refusalError) Is(target error) bool { return target == ErrConfig }
-
 // Errorf returns an error that is [ErrConfig], with a text of one line.
 func Errorf(format string, args ...any) error {
-	return &refusalError{errtext.OneLine(fmt.Sprintf(format, args...))}
+	return errtext.Wrap(ErrConfig, format, args...)
 }
 
 const minTTL = 10 * time.Millisecond

@@ -1,18 +1,35 @@
-// Package errtext keeps the text of errors on one line.
+// Package errtext words errors for people, on one line.
 package errtext
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/hashicorp/go-multierror"
 )
+
+// Of returns the text of an error without the name of the library, for use inside another text.
+func Of(err error) string { return strings.TrimPrefix(err.Error(), "redlock: ") }
+
+// Wrap returns an error that wraps outcome, but has only the formatted text.
+func Wrap(outcome error, format string, args ...any) error {
+	return &wordedError{outcome, "redlock: " + OneLine(fmt.Sprintf(format, args...))}
+}
+
+type wordedError struct {
+	outcome error
+	text    string
+}
+
+func (e *wordedError) Error() string { return e.text }
+func (e *wordedError) Unwrap() error { return e.outcome }
 
 // Join returns errors as one whose text fits on one line, or nil if there are none.
 func Join(errs []error) error {
 	all := multierror.Error{Errors: errs, ErrorFormat: func(errs []error) string {
 		texts := make([]string, len(errs))
 		for i, err := range errs {
-			texts[i] = strings.TrimPrefix(err.Error(), "redlock: ")
+			texts[i] = Of(err)
 		}
 		return strings.Join(texts, "; ")
 	}}

@@ -4,7 +4,6 @@ package lockctx
 import (
 	"context"
 	"errors"
-	"fmt"
 )
 
 // Ended returns why ctx ended, or nil: its error, and its cause where
@@ -15,7 +14,13 @@ func Ended(ctx context.Context) error {
 		return nil
 	}
 	if cause := context.Cause(ctx); !errors.Is(cause, err) {
-		return fmt.Errorf("%w: %w", err, cause)
+		return &endedError{err, cause}
 	}
 	return context.Cause(ctx)
 }
+
+// endedError has the text of the cause alone, which tells more than "context canceled".
+type endedError struct{ err, cause error }
+
+func (e *endedError) Error() string   { return e.cause.Error() }
+func (e *endedError) Unwrap() []error { return []error{e.err, e.cause} }

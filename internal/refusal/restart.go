@@ -15,7 +15,10 @@ type RestartedError struct {
 }
 
 func (e *RestartedError) Error() string {
-	return fmt.Sprintf("restart guard: the node may have forgotten locks, and grants none for another %v", e.Left)
+	return fmt.Sprintf("the restart guard pauses new locks for another %v, since the node may have forgotten some", RoundUp(e.Left))
 }
 
 func (e *RestartedError) Unwrap() error { return ErrRestarted }
+
+// RoundUp returns what is left of a pause in whole seconds, as people are told.
+func RoundUp(left time.Duration) time.Duration { return (left + time.Second - 1).Truncate(time.Second) }

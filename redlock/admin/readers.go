@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/token"
@@ -131,8 +131,8 @@ func (a *Admin) breakReaders(ctx context.Context, key string, s *Status) error {
 		return err
 	}
 	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.gaps.truncated }) {
-		return fmt.Errorf("%w: Break: removed %d readers of %q, but the nodes had more than they name at once; inspect and break it again",
-			redlock.ErrTaken, len(s.Readers), s.Name)
+		return errtext.Wrap(redlock.ErrTaken, "the nodes had more readers than they name at once; removed %d readers of %q, so inspect and break it again",
+			len(s.Readers), s.Name)
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -262,7 +264,7 @@ func (s *Status) conclude() {
 func (a *Admin) Break(ctx context.Context, s *Status) error {
 	ours := func(n NodeStatus, p node.Node) bool { return n.Addr == p.Name() }
 	if s == nil || !slices.EqualFunc(s.Nodes, a.locker.Nodes, ours) {
-		return fmt.Errorf("%w: Break: no status of these nodes", redlock.ErrConfig)
+		return config.Errorf("the status that Break was given is not of these nodes")
 	}
 	key, err := a.locker.Key(s.Name)
 	if err != nil {
@@ -270,7 +272,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 	}
 	holders := s.holders()
 	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Held && n.token == nil }) {
-		return fmt.Errorf("%w: Break: the status does not have the tokens; they are not kept when one is encoded", redlock.ErrConfig)
+		return config.Errorf("the status that Break was given does not have the tokens; they are not kept when one is encoded")
 	}
 	switch {
 	case s.State == StateFree:
@@ -294,7 +296,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 		for i, n := range now[0].Nodes {
 			before := &s.Nodes[i]
 			if spread := n.Held && before.Err == nil && before.Token() != n.Token(); spread && len(holders[n.Token()]) > 0 {
-				return fmt.Errorf("%w: Break: by now, %v", redlock.ErrTaken, now[0])
+				return errtext.Wrap(redlock.ErrTaken, "the lock has changed, and was not broken: by now, %v", now[0])
 			}
 		}
 	}
@@ -331,7 +333,7 @@ func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) erro
 		case !writer && len(left.Readers) == 0:
 			return nil
 		case round == rounds && left.State == StateHeld && (left.Shared || left.Token() == broken.Token()):
-			return fmt.Errorf("%w: Break: the holder is alive, and keeps restoring its keys", redlock.ErrTaken)
+			return errtext.Wrap(redlock.ErrTaken, "the holder is alive, and keeps restoring its keys; cannot break %q", broken.Name)
 		case round == rounds:
 			return nil // They are on a minority, which refuses to delete them.
 		case writer:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -100,15 +101,15 @@ func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) 
 	w := &watcher{admin: a, pattern: pattern, every: DefaultInterval, out: make(chan Notice), held: make(map[string]sighting)}
 	for i, o := range opts {
 		if o == nil {
-			return nil, fmt.Errorf("%w: option %d is nil", redlock.ErrConfig, i+1)
+			return nil, config.Errorf("option %d is nil", i+1)
 		}
 		o(w)
 	}
 	switch {
 	case w.every <= 0:
-		return nil, fmt.Errorf("%w: WithInterval(%v): not positive", redlock.ErrConfig, w.every)
+		return nil, config.Errorf("WithInterval(%v): not positive", w.every)
 	case w.stuckAfter < 0:
-		return nil, fmt.Errorf("%w: WithStuckAfter(%v): negative", redlock.ErrConfig, w.stuckAfter)
+		return nil, config.Errorf("WithStuckAfter(%v): negative", w.stuckAfter)
 	}
 	if _, err := a.locker.Key(cmp.Or(pattern, "*")); err != nil {
 		return nil, err

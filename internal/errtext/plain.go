@@ -1,0 +1,56 @@
+package errtext
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/refusal"
+)
+
+// meanings put the replies that people meet most often into their words.
+var meanings = map[refusal.Kind]string{
+	refusal.LoggedOut:   "wrong or missing password",
+	refusal.Forbidden:   "the ACL forbids it",
+	refusal.ReadOnly:    "the server is a replica",
+	refusal.MasterDown:  "the server is a replica",
+	refusal.Busy:        "the server is busy",
+	refusal.Unwritable:  "the server refuses writes",
+	refusal.WrongType:   "the name is in use for other data",
+	refusal.ClusterDown: "the cluster is down",
+}
+
+// Plain returns the text of a node's error, so that it begins with the cause. It leaves out the
+// address of the node, which the caller adds, but no other address.
+func Plain(err error, node string) string {
+	text := err.Error()
+	var reply redis.Error
+	var network *net.OpError
+	switch kind := refusal.Of(err); {
+	case errors.As(err, &reply):
+		// Any other text before the reply explains it already.
+		if meanings[kind] != "" && (strings.HasPrefix(text, string(reply)) || kind == refusal.LoggedOut) {
+			return meanings[kind] + ": " + text
+		}
+	case errors.As(err, &network) && network.Err != nil && network.Op != "remote error":
+		before, after, found := strings.Cut(text, network.Error())
+		if !found {
+			break
+		}
+		cause := network.Err.Error()
+		if call := (*os.SyscallError)(nil); errors.As(network.Err, &call) {
+			cause = call.Err.Error()
+		}
+		if network.Addr != nil && !strings.Contains(node+" "+before, network.Addr.String()) {
+			cause += " at " + network.Addr.String()
+		}
+		return before + cause + after
+	case errors.Is(err, io.EOF):
+		return strings.Replace(text, io.EOF.Error(), "the server closed the connection", 1)
+	}
+	return text
+}
