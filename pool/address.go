@@ -80,6 +80,9 @@ func (a Address) String() string {
 //
 // In redis://secret@host, without a colon, secret is the password, as for redis-cli.
 // Errors repeat nothing of s but a host and port. For lists, see [SplitAddresses].
+//
+// Names and lists in an address have generous limits; see
+// https://github.com/redquorum/go-redlock/blob/main/docs/addresses.md#limits.
 func ParseAddress(s string) (Address, error) {
 	a, err := parseAddress(s)
 	if err != nil {
@@ -90,6 +93,9 @@ func ParseAddress(s string) (Address, error) {
 
 // parseAddress returns errors of fixed text, which repeat nothing of s.
 func parseAddress(s string) (Address, error) {
+	if len(s) > maxText {
+		return Address{}, errLongText
+	}
 	if m := sentinelURL.FindStringSubmatch(s); m != nil {
 		return parseSentinelURL(m[1], m[2], m[3], m[4])
 	}
@@ -120,6 +126,9 @@ func parseURL(s string) (Address, error) {
 	password, ok := u.User.Password()
 	if !ok {
 		user, password = "", user
+	}
+	if err := checkLength("user name", user); err != nil {
+		return Address{}, err
 	}
 	a.User, a.password = user, secret.New(password)
 	if user != "" && password == "" {
@@ -155,7 +164,10 @@ func (a Address) unix(u *url.URL) (Address, error) {
 	if u.Path == "" || u.Path == "/" {
 		return Address{}, errors.New("no path of a socket")
 	}
-	var err error
+	err := checkLength("path of the socket", u.Path)
+	if err != nil {
+		return Address{}, err
+	}
 	a.Network, a.Endpoint = "unix", u.Path
 	a.Database, err = database("", u.RawQuery)
 	return a, err
@@ -180,6 +192,9 @@ func endpoint(s string) (string, error) {
 		return "", errors.New("malformed zone") // url.Parse would refuse what String makes of it
 	}
 	host = strings.ToLower(name) + host[len(name):]
+	if err := checkLength("host", host); err != nil {
+		return "", err
+	}
 	return net.JoinHostPort(host, strings.TrimLeft(port, "0")), nil
 }
 

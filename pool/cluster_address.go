@@ -25,6 +25,9 @@ func parseClusterURL(scheme, userInfo, hosts, rest string) (Address, error) {
 
 // withSeeds returns a with the first of hosts as its endpoint, and the others as spares.
 func (a Address) withSeeds(hosts []string) (Address, error) {
+	if len(hosts) > maxSeeds {
+		return Address{}, errManySeeds
+	}
 	var all []string
 	for _, host := range hosts {
 		host = strings.Trim(host, " ")

@@ -17,7 +17,8 @@ var urlStart = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
 // an error unless [ParseAddress] accepts every address and no Sentinel group is named twice. The
 // result includes passwords.
 //
-// A separator inside a password or the path of a socket belongs to the address; see
+// A separator inside a password or the path of a socket belongs to the address. For details
+// and limits, see
 // https://github.com/redquorum/go-redlock/blob/main/docs/addresses.md.
 //
 // Only the last list may be empty. Any other is likely to come from a variable that is not set, and
@@ -25,18 +26,24 @@ var urlStart = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
 func SplitAddresses(lists ...string) ([]string, error) {
 	var addrs []string
 	for i, list := range lists {
+		if len(list) > maxText {
+			return nil, fmt.Errorf("a list of nodes is %w", errLongText)
+		}
 		list = strings.TrimFunc(list, isSeparator)
 		if list == "" && i < len(lists)-1 {
 			return nil, fmt.Errorf("node %d: the address is empty", len(addrs)+1)
 		}
 		if a, err := parseAddress(list); err == nil && a.Network != "unix" && a.MasterName == "" {
 			addrs = append(addrs, list) // A name for a custom dialer may contain a semicolon.
-			continue
+			list = ""
 		}
-		for list != "" {
+		for list != "" && len(addrs) <= maxAddresses {
 			end := addressEnd(list)
 			addrs = append(addrs, list[:end])
 			list = strings.TrimLeftFunc(list[end:], isSeparator)
+		}
+		if len(addrs) > maxAddresses {
+			return nil, errManyAddresses
 		}
 	}
 	// A password that was split also breaks the address before it, whose error would mislead.

@@ -13,12 +13,15 @@ var (
 	// setting matches an option in a connection string of StackExchange.Redis, which Azure shows.
 	setting = regexp.MustCompile(`(^|[,;])\w+=`)
 	// repeatableEndpoint captures a host and port in a place where no password can be.
-	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]+:\d{1,5})(?:[/?#:,;][^@]*)?$`)
+	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]{1,255}:\d{1,5})(?:[/?#:,;][^@]*)?$`)
 )
 
 // addressError returns the error for an address that the parser refused. Malformed text can have a
 // secret anywhere, so the error consists of fixed text and at most a host and port.
 func addressError(s string, refusal error) error {
+	if errors.Is(refusal, errLongText) { // Searching such a text for mistakes would take long.
+		return fmt.Errorf("address: %w", refusal)
+	}
 	if m := repeatableEndpoint.FindStringSubmatch(s); m != nil {
 		return fmt.Errorf("address of %s: %w", m[1], likelyCause(s, refusal))
 	}

@@ -48,6 +48,9 @@ func parseSentinelURL(scheme, userInfo, hosts, rest string) (Address, error) {
 	if name == "" || strings.ContainsAny(name, "@&=,;") || strings.ContainsFunc(name, unprintable) {
 		return Address{}, errSentinelForm
 	}
+	if err := checkLength("name of the master", name); err != nil {
+		return Address{}, err
+	}
 	a.MasterName = name
 	if a.Endpoint, err = sentinelEndpoints(hosts); err != nil {
 		return Address{}, err
@@ -65,6 +68,9 @@ func parseSentinelURL(scheme, userInfo, hosts, rest string) (Address, error) {
 
 // sentinelEndpoints returns a list of hosts in its canonical form: sorted, and with ports.
 func sentinelEndpoints(hosts string) (string, error) {
+	if strings.Count(hosts, ",") >= maxSentinels {
+		return "", errManySentinels
+	}
 	var all []string
 	for host := range strings.SplitSeq(hosts, ",") {
 		host = strings.ReplaceAll(strings.TrimSpace(host), "%25", "%")
@@ -95,6 +101,9 @@ func parseSentinelAccess(query url.Values, masterTLS bool) (sentinelAccess, erro
 		}
 	}
 	user, password := query.Get("sentinel_username"), query.Get("sentinel_password")
+	if err := checkLength("user name of the Sentinels", user); err != nil {
+		return sentinelAccess{}, err
+	}
 	if user != "" && password == "" {
 		return sentinelAccess{}, errors.New("sentinel_username needs sentinel_password")
 	}
@@ -121,7 +130,11 @@ func (a Address) sentinelString() string {
 
 // sameGroup reports whether a and b ask one Sentinel for one master.
 func (a Address) sameGroup(b Address) bool {
-	shared := func(s string) bool { return slices.Contains(strings.Split(b.Endpoint, ","), s) }
+	sorted := strings.Split(b.Endpoint, ",")
+	shared := func(s string) bool {
+		_, found := slices.BinarySearch(sorted, s)
+		return found
+	}
 	return a.MasterName != "" && a.MasterName == b.MasterName && slices.ContainsFunc(strings.Split(a.Endpoint, ","), shared)
 }
 
