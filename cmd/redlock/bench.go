@@ -40,7 +40,7 @@ The exit status is 0 if anything could be measured, and 194 if too few nodes rep
 			case concurrency < 1 || concurrency > 10_000:
 				return usage("bench: concurrency of %d: want 1 to 10000", concurrency)
 			}
-			locker, err := connect(c, logger(c), redlock.WithTTL(c.Duration("ttl")), redlock.WithFencing(c.Bool("fence")))
+			locker, err := connect(ctx, c, logger(c), redlock.WithTTL(c.Duration("ttl")), redlock.WithFencing(c.Bool("fence")))
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/urfave/cli/v3"
@@ -66,24 +67,17 @@ func confirm(ctx context.Context, c *cli.Command, status *admin.Status) error {
 	if err != nil {
 		return err // who does not see the question cannot have meant the answer
 	}
-	answered := make(chan error, 1)
-	go func() { // ends with the program, if nobody answers
-		answer, err := bufio.NewReader(c.Root().Reader).ReadString('\n')
-		switch answer = strings.ToLower(strings.TrimSpace(answer)); {
-		case err != nil: // half a line is half an answer
-			answered <- usage("break: no answer; use --yes to break the lock without a question")
-		case answer == "y", answer == "yes":
-			answered <- nil
-		default:
-			answered <- &exitError{status: exitFailed}
+	answer, err := await(ctx, func() (string, error) {
+		line, err := bufio.NewReader(io.LimitReader(c.Root().Reader, maxAnswer)).ReadString('\n')
+		if err != nil { // half a line is half an answer
+			return "", usage("break: no answer; use --yes to break the lock without a question")
 		}
-	}()
-	select {
-	case err := <-answered:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
+		return strings.ToLower(strings.TrimSpace(line)), nil
+	})
+	if err == nil && answer != "y" && answer != "yes" {
+		return &exitError{status: exitFailed}
 	}
+	return err
 }
 
 type breakReport struct {

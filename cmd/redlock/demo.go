@@ -36,7 +36,7 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 			}
 			if len(options.Nodes) > 0 {
 				var err error
-				if options.Nodes, options.Reach, err = nodeOptions(c, logger(c), nil); err != nil {
+				if options.Nodes, options.Reach, err = nodeOptions(ctx, c, logger(c), nil); err != nil {
 					return err
 				}
 			}

@@ -2,24 +2,33 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf16"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
-// fileReader returns a function that reads the file that a flag names. A pipe is read only once.
-// Errors omit the path, because people put the secret itself in its place.
-func fileReader(flag, path string) func() ([]byte, error) {
+// fileReader returns a function that reads the file that a flag names, of at most limit bytes. A
+// pipe is read only once. Errors omit the path, because people put the secret itself in its place.
+func fileReader(flag, path string, limit int) func() ([]byte, error) {
 	read := func() ([]byte, error) {
-		data, err := os.ReadFile(path)
+		data, err := readAtMost(path, limit+1)
 		var failed *fs.PathError
 		switch {
+		case len(data) > limit:
+			return nil, fmt.Errorf("--%s: the file is larger than %d MiB", flag, limit>>20)
 		case !errors.As(err, &failed):
 			return data, err
 		case strings.Contains(path, "-----BEGIN"):
@@ -29,17 +38,35 @@ func fileReader(flag, path string) func() ([]byte, error) {
 		}
 		return nil, fmt.Errorf("--%s: cannot read the file: %w", flag, failed.Err)
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return sync.OnceValues(read)
+	// Even Stat can block, so it belongs to the first read, which can be abandoned.
+	reader := sync.OnceValue(func() func() ([]byte, error) {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+			return sync.OnceValues(read)
+		}
+		return read
+	})
+	return func() ([]byte, error) { return reader()() }
+}
+
+func readAtMost(path string, n int) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
 	}
-	return read
+	defer func() { _ = file.Close() }() // Nothing was written.
+	return io.ReadAll(io.LimitReader(file, int64(n)))
 }
 
 // reloading calls load, and returns a function that calls it again. That function falls back on the
 // last good value, so that a file that is being replaced does not cost a running job its lock.
-func reloading[T any](log *slog.Logger, load func() (T, error)) (func() T, error) {
-	last, err := load()
-	if err != nil {
+//
+// Only the first call is bounded by ctx. The library abandons a later one that blocks.
+func reloading[T any](ctx context.Context, log *slog.Logger, flags string, load func() (T, error)) (func() T, error) {
+	last, err := await(ctx, load)
+	switch {
+	case err != nil && errors.Is(err, context.Cause(ctx)):
+		return nil, fmt.Errorf("%s: still waiting for the end of the file: %w", flags, err)
+	case err != nil:
 		return nil, usage("%w", err)
 	}
 	var mu sync.Mutex // guards last
@@ -70,13 +97,26 @@ func decodeText(data []byte) string {
 	return string(bytes.TrimPrefix(data, []byte("\ufeff")))
 }
 
-// parsePassword returns the only line of a file. Spaces are part of the password.
+// parsePassword returns the only line of a file. Spaces are part of the password, so a line of
+// white space is ignored only beside another line.
 func parsePassword(data []byte) (string, error) {
-	password := strings.Trim(decodeText(data), "\r\n")
-	if password == "" || strings.ContainsAny(password, "\r\n") {
+	lines := strings.FieldsFunc(decodeText(data), func(r rune) bool { return r == '\r' || r == '\n' })
+	if len(lines) > 1 {
+		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
+	}
+	if len(lines) != 1 {
 		return "", fmt.Errorf("--%s: want a file with exactly one line, the password", flagPasswordFile)
 	}
-	return password, nil
+	return lines[0], nil
+}
+
+// passwordHint returns what to add to an error if a node has refused the password of a file. It
+// does not depend on the password, so that it gives nothing away.
+func passwordHint(c *cli.Command, err error) string {
+	if c.String(flagPasswordFile) == "" || refusal.Of(err) != refusal.LoggedOut {
+		return ""
+	}
+	return "\nSpaces and quotes in --" + flagPasswordFile + " are part of the password, also at the end of the line."
 }
 
 // cleanPEM undoes what editors, YAML and JSON do to PEM text: byte order marks, indentation, and

@@ -37,6 +37,11 @@ func TestWhatPeopleTypeWorksOrIsExplained(t *testing.T) {
 		{`KEY_PREFIX="lock:"`, `run -n --key-prefix "lock:" taken -- true`, 0, ""},
 		{"KEY_PREFIX=ta", "run -n ken -- true", 193, "ken"},
 		{"", "run -w 0 taken -- true", 193, "taken"},
+		{"", "run --wait 0 taken -- true", 193, "taken"},
+		{"", "run --wait 60 -x job -- true", 0, ""},
+		{"", "run -snE1 taken -- true", 1, "taken"},
+		{"", "run -sx job -- true", 196, "only one"},
+		{"", "run help version -- true", 0, ""},
 		{"", "run -w 60 --max-hold 1d job -- true", 0, ""},
 		{"", "run --ttl 30 job -- true", 196, "--ttl: missing unit: write 30s"},
 		{"", "run job dump -h db1", 196, `put "--"`},
@@ -59,6 +64,28 @@ func TestWhatPeopleTypeWorksOrIsExplained(t *testing.T) {
 	}
 }
 
+func TestARefusedPasswordFromAFileGetsAHint(t *testing.T) {
+	node := redlocktest.Start(t, 1).Node(0)
+	node.SetError("WRONGPASS invalid username-password pair or user is disabled.", "AUTH")
+	path := filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(path, []byte("secret \n"), 0o600))
+	const hint = "are part of the password"
+	_, _, errs := program(t.Context(), []string{slowMachine}, "--nodes", node.Addr(), "--password-file", path, "list")
+	assert.Contains(t, errs, hint)
+	_, _, errs = program(t.Context(), []string{slowMachine}, "--nodes", "redis://:secret@"+node.Addr(), "list")
+	assert.NotContains(t, errs, hint)
+}
+
+func TestOnlyAListingThatSucceedsPrintsAnEmptyTable(t *testing.T) {
+	node := redlocktest.Start(t, 1).Node(0)
+	_, out, _ := program(t.Context(), []string{slowMachine}, "--nodes", node.Addr(), "list")
+	assert.Equal(t, listHeader+"\n", out)
+	node.Stop()
+	status, out, _ := program(t.Context(), nil, "--nodes", node.Addr(), "list")
+	assert.Equal(t, exitNoQuorum, status)
+	assert.Empty(t, out)
+}
+
 func TestAFailedReleaseIsReported(t *testing.T) {
 	node := redlocktest.Start(t, 1).Node(0)
 	gate := filepath.Join(t.TempDir(), "gate")
@@ -69,7 +96,7 @@ func TestAFailedReleaseIsReported(t *testing.T) {
 	var errs buffer
 	status := run(t.Context(), []string{
 		"redlock", "--nodes", node.Addr(), "run", "job", "--", "sh", "-c", `echo !; until test -e "$0"; do sleep 0.05; done`, gate,
-	}, strings.NewReader(""), struct{ io.Writer }{out}, &errs) // The wrapper hides ReadFrom, which would bypass Write.
+	}, strings.NewReader(""), struct{ io.Writer }{out}, &errs).status // The wrapper hides ReadFrom, which would bypass Write.
 	assert.Equal(t, exitOK, status)
 	assert.Contains(t, errs.String(), "release not confirmed")
 }
@@ -77,10 +104,16 @@ func TestAFailedReleaseIsReported(t *testing.T) {
 func TestThePasswordFileIsReadAgainHoweverItWasSaved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	require.NoError(t, os.WriteFile(path, []byte("old"), 0o600))
-	credentials, err := fileCredentials("ann", path, slog.New(slog.DiscardHandler), nil)
+	credentials, err := fileCredentials(t.Context(), "ann", path, slog.New(slog.DiscardHandler), nil)
 	require.NoError(t, err)
 	for _, test := range []struct{ saved, want string }{
-		{"a b \n", "a b "}, {"\ufeffc\r\n\r\n", "c"}, {"\xff\xfed\x00\n\x00", "d"}, {"", "d"}, {"two\nlines", "d"},
+		{"a b \n", "a b "},
+		{"\ufeffc\r\n\r\n", "c"},
+		{"\xff\xfed\x00\n\x00", "d"},
+		{"", "d"},
+		{"two\nlines", "d"},
+		{" \ne\n \t\n", "e"},
+		{" \n", " "},
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(test.saved), 0o600))
 		user, password, err := credentials(t.Context())
@@ -112,7 +145,7 @@ func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
 	old := saveCertificate(t, path)
 	c := &cli.Command{Flags: nodeFlags(), Writer: io.Discard}
 	require.NoError(t, c.Run(t.Context(), []string{"redlock", "--tls-ca", path, "--tls-cert", path}))
-	config, err := tlsConfig(c, slog.Default())
+	config, err := tlsConfig(t.Context(), c, slog.Default())
 	require.NoError(t, err)
 	verify := func(name string, chain ...*x509.Certificate) error {
 		return config.VerifyConnection(tls.ConnectionState{ServerName: name, PeerCertificates: chain})

@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/redquorum/go-redlock/cmd/redlock/internal/child"
 )
 
 // interruption is the cause of a context that a signal has ended.
@@ -18,6 +21,32 @@ func (i *interruption) status() int {
 		return exitSignal + int(n)
 	}
 	return exitFailed
+}
+
+// ending is how the program ends: by SIGINT if there is an interrupt, or else with the status.
+type ending struct {
+	status    int
+	interrupt child.Interrupt
+}
+
+// commandError is the failure of the command that redlock run has run. It is not printed.
+type commandError struct{ result child.Result }
+
+func (e *commandError) Error() string { return e.Unwrap().Error() }
+func (e *commandError) Unwrap() error { return &exitError{status: e.result.Status} }
+
+// endingOf lets SIGINT end the program only where a shell shows that as the same status. So a
+// command that handles Ctrl-C and ends with another status keeps it.
+func endingOf(err error, status int) ending {
+	var command *commandError
+	switch {
+	case status != exitSignal+int(syscall.SIGINT):
+	case errors.As(err, &command):
+		return ending{status, command.result.Interrupt}
+	case errors.As(err, new(*interruption)):
+		return ending{status, child.Interrupted}
+	}
+	return ending{status: status}
 }
 
 // interruptible returns a context that ends, with an interruption as its

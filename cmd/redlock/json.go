@@ -57,7 +57,7 @@ func outcome(err error, status int) string {
 }
 
 func describeError(err error, status int) errorReport {
-	r := errorReport{Outcome: outcome(err, status), Status: status, Message: message(err)}
+	r := errorReport{Outcome: outcome(err, status), Status: status, Message: shorten(message(err), status)}
 	var failed *redlock.QuorumError
 	if errors.As(err, &failed) {
 		for i := range failed.Nodes {

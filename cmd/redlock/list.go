@@ -29,24 +29,24 @@ The list is complete as long as a quorum of nodes replies; otherwise the exit st
 				return err
 			}
 			out, asJSON := c.Root().Writer, c.Bool(flagJSON)
-			if !asJSON {
-				if _, err := fmt.Fprintln(out, listHeader); err != nil {
-					return err
-				}
-			}
+			header := listHeader + "\n" // It waits for the first line, so that a failure prints no table.
 			for status, err := range a.List(ctx, pattern) {
 				switch {
 				case err != nil:
 				case asJSON:
 					err = writeJSON(out, describeStatus(status))
 				default:
-					_, err = io.WriteString(out, listLine(status))
+					_, err = io.WriteString(out, header+listLine(status))
+					header = ""
 				}
 				if err != nil {
 					return err
 				}
 			}
-			return nil
+			if !asJSON {
+				_, err = io.WriteString(out, header)
+			}
+			return err
 		}),
 	}
 }

@@ -1,5 +1,4 @@
-// Command redlock runs a command under a lock that a majority of independent Redis
-// masters holds, and inspects such locks.
+// Command redlock runs a command under a lock on Redis, and inspects such locks.
 //
 //	redlock run NAME -- CMD   run a command under a lock
 //	redlock inspect NAME      show who holds a lock, node by node
@@ -21,7 +20,8 @@ import (
 
 func main() {
 	ctx, stop := interruptible(context.Background())
-	status := run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr)
+	end := run(ctx, os.Args, os.Stdin, impatientWriter{ctx, os.Stdout}, impatientWriter{ctx, os.Stderr})
 	stop()
-	os.Exit(status)
+	end.interrupt.Raise()
+	os.Exit(end.status)
 }

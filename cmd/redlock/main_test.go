@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 func program(ctx context.Context, env []string, args ...string) (status int, stdout, stderr string) {
 	defer setenv(env)()
 	var out, errs buffer
-	status = run(ctx, append([]string{"redlock"}, args...), strings.NewReader(""), &out, &errs)
+	status = run(ctx, append([]string{"redlock"}, args...), strings.NewReader(""), &out, &errs).status
 	return status, out.String(), errs.String()
 }
 
@@ -106,7 +106,7 @@ func TestInterruptedDemoStillHasAVerdict(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out := &watched{glyphs: "▏▎▍▌▋▊▉█", seen: cancel}
-	status := run(ctx, []string{"redlock", "demo", "--duration", "1m"}, nil, out, out)
+	status := run(ctx, []string{"redlock", "demo", "--duration", "1m"}, nil, out, out).status
 	assert.Equal(t, exitOK, status, out.String())
 	assert.Contains(t, out.String(), "VERDICT: the lock was never held twice")
 }
@@ -163,6 +163,7 @@ func TestCommandLineErrorsAreReported(t *testing.T) {
 		want string
 	}{
 		{"nonsense", `redlock: unknown command "nonsense"`},
+		{"help nonsense", `redlock: unknown command "nonsense"`},
 		{"--nonsense", "redlock: flag provided but not defined: -nonsense"},
 		{"demo --nonsense", "redlock: flag provided but not defined: -nonsense"},
 		{"demo nonsense", `redlock: demo: unexpected argument "nonsense"`},
@@ -187,12 +188,13 @@ func TestAVariableWithAWrongValueIsAnErrorOfTheCommandLine(t *testing.T) {
 }
 
 func TestHelpIsThereWithAndWithoutAsking(t *testing.T) {
-	for _, args := range [][]string{{}, {"--help"}, {"-h"}} {
+	for _, args := range [][]string{{}, {"--help"}, {"-h"}, {"help"}} {
 		status, out, errs := program(t.Context(), nil, args...)
 		assert.Equal(t, exitOK, status)
 		assert.Empty(t, errs)
 		assert.Regexp(t, `\n   run +run a command under a lock\n`, out)
 		assert.Contains(t, out, "[$REDLOCK_NODES]")
+		assert.Contains(t, out, "redis+sentinel://")
 	}
 	status, out, _ := program(t.Context(), nil, "run", "--help")
 	assert.Equal(t, exitOK, status)
@@ -200,6 +202,8 @@ func TestHelpIsThereWithAndWithoutAsking(t *testing.T) {
 	_, after, errs := program(t.Context(), nil, "run", "job", "--help")
 	assert.Equal(t, out, after)
 	assert.Empty(t, errs)
+	_, topic, _ := program(t.Context(), nil, "help", "run")
+	assert.Equal(t, out, topic)
 }
 
 func TestEveryFlagIsInTheManual(t *testing.T) {
@@ -223,6 +227,8 @@ func TestVersionIsWhatWasBuilt(t *testing.T) {
 	status, out, _ := program(t.Context(), nil, "--version")
 	assert.Equal(t, exitOK, status)
 	assert.Regexp(t, `^redlock \S.* go1\.\d+`, out)
+	_, subcommand, _ := program(t.Context(), nil, "version")
+	assert.Equal(t, out, subcommand)
 }
 
 func TestCompletionNamesCommandsAndFlags(t *testing.T) {

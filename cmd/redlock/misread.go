@@ -29,7 +29,8 @@ func warnOfMisreadNames(log *slog.Logger, names []string) {
 	if len(names) < 2 {
 		return
 	}
-	for i, name := range names {
+	const examined = 128 // Each costs a search of PATH, and the library refuses more different names.
+	for i, name := range names[:min(len(names), examined)] {
 		if name == "true" || name == "false" {
 			log.Warn("locking a name that looks like the value of a flag; write such values as in --fence=false", "name", name)
 			return

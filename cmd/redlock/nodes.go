@@ -39,7 +39,7 @@ func nodeFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
 			Name:    flagNodes,
-			Usage:   "the nodes, comma separated: host:port, redis://[[user]:password@]host, rediss:// (TLS) or unix://",
+			Usage:   "the nodes, comma separated: host:port, redis://[[user]:password@]host, rediss:// (TLS), unix://, redis+sentinel:// or redis+cluster://",
 			Sources: cli.EnvVars("REDLOCK_NODES"),
 		},
 		&durationFlag{
@@ -95,8 +95,8 @@ func nodes(c *cli.Command) []string {
 }
 
 // connect returns a Locker on the nodes that the flags name, and that logs to log.
-func connect(c *cli.Command, log *slog.Logger, opts ...redlock.Option) (*redlock.Locker, error) {
-	addrs, opts, err := nodeOptions(c, log, opts)
+func connect(ctx context.Context, c *cli.Command, log *slog.Logger, opts ...redlock.Option) (*redlock.Locker, error) {
+	addrs, opts, err := nodeOptions(ctx, c, log, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func connect(c *cli.Command, log *slog.Logger, opts ...redlock.Option) (*redlock
 // flags name.
 func withAdmin(action func(context.Context, *cli.Command, *admin.Admin) error) cli.ActionFunc {
 	return func(ctx context.Context, c *cli.Command) error {
-		addrs, opts, err := nodeOptions(c, logger(c), nil)
+		addrs, opts, err := nodeOptions(ctx, c, logger(c), nil)
 		if err != nil {
 			return err
 		}
@@ -120,8 +120,13 @@ func withAdmin(action func(context.Context, *cli.Command, *admin.Admin) error) c
 	}
 }
 
-// nodeOptions returns the nodes that the flags name, and how to reach them.
-func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]string, []redlock.Option, error) {
+// nodeOptions returns the nodes that the flags name, and how to reach them. It waits for files
+// until ctx ends.
+func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]string, []redlock.Option, error) {
+	warnOfMisspeltVariables(c)
+	if err := checkNameFlags(c); err != nil {
+		return nil, nil, err
+	}
 	addrs, err := pool.SplitAddresses(nodes(c)...)
 	if err != nil {
 		return nil, nil, usage("%w", err)
@@ -140,7 +145,7 @@ func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]str
 		return nil, nil, err
 	}
 	if path := c.String(flagPasswordFile); path != "" {
-		credentials, err := fileCredentials(strings.TrimSpace(c.String(flagUser)), path, log, parsed)
+		credentials, err := fileCredentials(ctx, strings.TrimSpace(c.String(flagUser)), path, log, parsed)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -156,7 +161,7 @@ func nodeOptions(c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]str
 		redlock.WithRestartGuard(c.Duration(flagRestartGuard)),
 		redlock.WithFailoverGuard(c.Duration(flagFailoverGuard)),
 	)
-	config, err := tlsConfig(c, log)
+	config, err := tlsConfig(ctx, c, log)
 	if config != nil {
 		opts = append(opts, redlock.WithTLSConfig(config))
 	}
@@ -186,12 +191,12 @@ func trimStray(text string) string {
 }
 
 // fileCredentials combines a user with the password in a file.
-func fileCredentials(user, path string, log *slog.Logger, addrs []pool.Address) (pool.CredentialsFunc, error) {
+func fileCredentials(ctx context.Context, user, path string, log *slog.Logger, addrs []pool.Address) (pool.CredentialsFunc, error) {
 	if slices.ContainsFunc(addrs, func(a pool.Address) bool { return a.Password() != "" }) {
 		return nil, usage("--%s: an address has credentials, too; remove them, and name a user with --%s", flagPasswordFile, flagUser)
 	}
-	read := fileReader(flagPasswordFile, path)
-	password, err := reloading(log, func() (string, error) {
+	read := fileReader(flagPasswordFile, path, maxPasswordFile)
+	password, err := reloading(ctx, log, "--"+flagPasswordFile, func() (string, error) {
 		data, err := read()
 		if err != nil {
 			return "", err

@@ -266,7 +266,7 @@ func TestWatchPrintsALineForWhatHappensAndEndsWell(t *testing.T) {
 		var errs buffer
 		args = append([]string{"redlock"}, append(args, "--every", "100ms")...)
 		defer setenv(env)()
-		status := run(ctx, args, strings.NewReader(""), out, &errs)
+		status := run(ctx, args, strings.NewReader(""), out, &errs).status
 		assert.Equal(t, exitOK, status, errs.String())
 		if len(args) > 4 {
 			golden(t, "watch.json", out.all.String(), "found", "released")
@@ -291,7 +291,7 @@ func TestWatchPublishesItsNotices(t *testing.T) {
 	var errs buffer
 	args := strings.Fields("redlock watch --publish --stuck 300ms --every 100ms")
 	defer setenv(env)()
-	assert.Equal(t, exitOK, run(ctx, args, strings.NewReader(""), out, &errs))
+	assert.Equal(t, exitOK, run(ctx, args, strings.NewReader(""), out, &errs).status)
 	assert.Empty(t, errs.String())
 	for _, kind := range []string{"found", "stuck"} {
 		message, ok := subscriber.ReceiveWithTimeout(20 * time.Second).(redis.Message)

@@ -152,18 +152,27 @@ func (p *process) signal(s syscall.Signal) {
 	require.NoError(p.t, p.cmd.Process.Signal(s))
 }
 
-// status waits for the end of the command and returns the exit status; -1 if a
-// signal has ended it.
+// status waits for the end of the command and returns the exit status. As in a shell, that is 130
+// if SIGINT has ended it. It is -1 for other signals, which the command should have handled.
 func (p *process) status() int {
 	p.t.Helper()
 	select {
 	case <-p.ended:
+		if p.diedOf(syscall.SIGINT) {
+			return exitSignal + int(syscall.SIGINT)
+		}
 		return p.cmd.ProcessState.ExitCode()
 	case <-time.After(eventually):
 		_ = p.cmd.Process.Kill()
 		require.Fail(p.t, "it does not end", "%v: %s", p.cmd.Args, p.stderr.String())
 		return -1
 	}
+}
+
+// diedOf reports whether the signal has ended the command, which must have ended.
+func (p *process) diedOf(s syscall.Signal) bool {
+	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	return status.Signaled() && status.Signal() == s
 }
 
 // output runs the command to its end.

@@ -1,21 +1,20 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
 )
 
-// run is the whole program: args are all arguments, the program's name included. It returns the exit status.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+// run is the whole program: args are all arguments, the program's name included.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) ending {
 	args, rest := cutRest(args)
 	root := newRoot(rest)
+	args = expandShortFlags(root, args)
 	root.DisableSliceFlagSeparator = true // Only the parser of addresses can tell where one ends.
 	for _, c := range root.Commands {
 		c.DisableSliceFlagSeparator = true
@@ -49,7 +48,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 		tell(root, err, status)
 	}
-	return status
+	return endingOf(err, status)
 }
 
 // tell prints an error, as text or as JSON. If that fails, the status still says it.
@@ -58,7 +57,7 @@ func tell(root *cli.Command, err error, status int) {
 		_ = writeJSON(root.ErrWriter, failure{describeError(err, status)})
 		return
 	}
-	text := "redlock: " + harmless(strings.TrimPrefix(message(err), "redlock: "))
+	text := "redlock: " + shorten(harmless(strings.TrimPrefix(message(err), "redlock: ")), status) + passwordHint(root, err)
 	switch status {
 	case exitUsage:
 		text += "\nSee redlock --help."
@@ -89,8 +88,9 @@ func (r rest) operands(c *cli.Command) []string { return append(c.Args().Slice()
 
 func newRoot(after rest) *cli.Command {
 	return &cli.Command{
-		Name:  "redlock",
-		Usage: "locks on a majority of independent Redis masters",
+		Name:        "redlock",
+		Usage:       "distributed locks on Redis",
+		Description: rootDescription,
 		Flags: append(nodeFlags(),
 			&cli.BoolFlag{Name: flagJSON, Usage: "print JSON, one value on each line, also for errors and logs"},
 			&cli.BoolFlag{Name: flagVerbose, Aliases: []string{"v"}, Usage: "log events of nodes and locks to standard error"},
@@ -116,12 +116,13 @@ func newRoot(after rest) *cli.Command {
 			newCheck(after),
 			newBench(after),
 			newDemo(after),
+			newVersion(after),
+			newHelp(after),
 		},
 		Action: func(_ context.Context, c *cli.Command) error {
 			switch {
 			case c.Bool(flagVersion):
-				_, err := fmt.Fprintln(c.Writer, "redlock "+version())
-				return err
+				return printVersion(c)
 			case c.Args().Present():
 				return usage("unknown command %s", quoteArgument(c.Args().First()))
 			}
@@ -138,12 +139,3 @@ const (
 	flagVerbose = "verbose"
 	flagVersion = "version"
 )
-
-// version says what was built: a release, or the revision of the repository.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "(unknown)"
-	}
-	return cmp.Or(info.Main.Version, "(devel)") + " " + info.GoVersion
-}

@@ -58,10 +58,13 @@ The exit status is that of CMD, or
    197     any other failure of redlock itself`,
 		Flags: []cli.Flag{
 			&durationFlag{Name: "ttl", Usage: "how long the lock stays if this command is killed", Value: runTTL},
-			&durationFlag{Name: "wait", Usage: "wait no longer than this for the lock (default: unlimited)", HideDefault: true},
+			&durationFlag{
+				Name: "wait", Config: durationConfig{bareSeconds: true}, HideDefault: true,
+				Usage: "wait no longer than this for the lock; a number without a unit means seconds, and 0 means --try (default: unlimited)",
+			},
 			&durationFlag{
 				Name: "timeout", Aliases: []string{"w"}, Config: durationConfig{bareSeconds: true}, HideDefault: true,
-				Usage: "--wait as in flock: a number without a unit means seconds, and 0 means --try",
+				Usage: "flock's name for --wait",
 			},
 			&cli.BoolFlag{Name: "try", Aliases: []string{"n", "nonblock"}, Usage: "do not wait for the lock: make one attempt"},
 			&durationFlag{
@@ -77,6 +80,7 @@ The exit status is that of CMD, or
 				Usage: "the time between SIGTERM and SIGKILL (default: 5s, or a third of --ttl or --max-hold if that is less)",
 			},
 			&cli.BoolFlag{Name: "shared", Aliases: []string{"s"}, Usage: "lock as a reader: run beside other readers, but never beside a run without --shared"},
+			&cli.BoolFlag{Name: "exclusive", Aliases: []string{"x", "e"}, Usage: "lock as a writer, which is the default; as in flock"},
 			&cli.IntFlag{Name: "permits", Usage: "let up to `N` commands run at once, each with one of the locks NAME/1 to NAME/N", HideDefault: true},
 			&cli.StringFlag{Name: "owner", Usage: "a label of up to 128 bytes that shows who holds the lock (default: host:pid)"},
 			&cli.IntFlag{
@@ -131,8 +135,8 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		return r, usage(`run: no command after "--"`)
 	case c.Bool("try") && c.IsSet("wait"):
 		return r, usage("run: --try does not --wait")
-	case c.IsSet("wait") && c.Duration("wait") <= 0:
-		return r, usage("run: --wait %v: want more than 0; --try makes one attempt", c.Duration("wait"))
+	case c.Duration("wait") < 0:
+		return r, usage("run: --wait %v: want 0 or more", c.Duration("wait"))
 	case c.IsSet("timeout") && (c.Bool("try") || c.IsSet("wait")):
 		return r, usage("run: give only one of -w, --wait and --try")
 	case c.IsSet("permits") && len(r.names) > 1:
@@ -156,7 +160,7 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		r.warnings.Warn("using only one node, and locking a name that looks like another; put quotes around a list of nodes")
 	}
 	r.child = exec.Command(command[0], command[1:]...)
-	r.child.Stdin, r.child.Stdout, r.child.Stderr = c.Root().Reader, c.Root().Writer, c.Root().ErrWriter
+	r.child.Stdin, r.child.Stdout, r.child.Stderr = c.Root().Reader, bare(c.Root().Writer), bare(c.Root().ErrWriter)
 	// Now, for nobody should wait for a lock and then find a spelling mistake.
 	_, err := exec.LookPath(command[0])
 	return r, startable(err)
@@ -166,6 +170,8 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 func (r *runner) checkShared() error {
 	switch {
 	case !r.Bool("shared"):
+	case r.Bool("exclusive"):
+		return usage("run: give only one of --shared and --exclusive")
 	case len(r.names) > 1:
 		return usage("run: --shared takes one name")
 	case r.Bool("fence"):
@@ -216,7 +222,7 @@ func (r *runner) run(ctx context.Context) error {
 		return fmt.Errorf("run: %w", err)
 	}
 	defer signals.Close()
-	locker, err := r.connect()
+	locker, err := r.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -252,12 +258,12 @@ func (r *runner) run(ctx context.Context) error {
 		r.log.Info("released", "names", r.names)
 	}
 	if result.Status != exitOK {
-		return &exitError{status: result.Status}
+		return &commandError{result}
 	}
 	return nil
 }
 
-func (r *runner) connect() (*redlock.Locker, error) {
+func (r *runner) connect(ctx context.Context) (*redlock.Locker, error) {
 	opts := []redlock.Option{
 		redlock.WithAutoRenew(true),
 		redlock.WithTTL(r.Duration("ttl")),
@@ -267,19 +273,22 @@ func (r *runner) connect() (*redlock.Locker, error) {
 		redlock.WithMinHold(r.Duration("min-hold")),
 		redlock.WithMaxHold(r.Duration("max-hold")),
 	}
-	if wait := cmp.Or(r.Duration("wait"), r.Duration("timeout")); wait != 0 {
+	wait := cmp.Or(r.Duration("wait"), r.Duration("timeout"))
+	if wait != 0 {
 		opts = append(opts, redlock.WithMaxWait(wait))
 	}
 	if r.IsSet("owner") {
 		opts = append(opts, redlock.WithOwner(r.String("owner")))
 	}
-	return connect(r.Command, r.log, opts...)
+	ctx, cancel := limitReading(ctx, wait)
+	defer cancel()
+	return connect(ctx, r.Command, r.log, opts...)
 }
 
 // acquire gets the lock or a permit.
 func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
 	opts := []redlock.LockOption{redlock.WithShared(r.Bool("shared"))}
-	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 {
+	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 || r.IsSet("wait") && r.Duration("wait") == 0 {
 		opts = append(opts, redlock.WithMaxWait(0))
 	}
 	if r.IsSet("permits") {

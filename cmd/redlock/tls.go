@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -14,7 +15,7 @@ import (
 )
 
 // tlsConfig returns nil unless a flag asks for more than rediss:// does.
-func tlsConfig(c *cli.Command, log *slog.Logger) (*tls.Config, error) {
+func tlsConfig(ctx context.Context, c *cli.Command, log *slog.Logger) (*tls.Config, error) {
 	ca, cert, key := c.String(flagTLSCA), c.String(flagTLSCert), c.String(flagTLSKey)
 	name, insecure := strings.TrimSpace(c.String(flagTLSServerName)), c.Bool(flagTLSInsecure)
 	switch {
@@ -28,7 +29,7 @@ func tlsConfig(c *cli.Command, log *slog.Logger) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 	config.InsecureSkipVerify = insecure
 	if ca != "" {
-		roots, err := reloading(log, rootsLoader(ca))
+		roots, err := reloading(ctx, log, "--"+flagTLSCA, rootsLoader(ca))
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +39,7 @@ func tlsConfig(c *cli.Command, log *slog.Logger) (*tls.Config, error) {
 		}
 	}
 	if cert != "" {
-		current, err := reloading(log, keyPairLoader(cert, key))
+		current, err := reloading(ctx, log, "--"+flagTLSCert+" and --"+flagTLSKey, keyPairLoader(cert, key))
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +69,7 @@ func verifyServer(chain []*x509.Certificate, name string, roots *x509.CertPool) 
 }
 
 func rootsLoader(path string) func() (*x509.CertPool, error) {
-	read := fileReader(flagTLSCA, path)
+	read := fileReader(flagTLSCA, path, maxTLSFile)
 	return func() (*x509.CertPool, error) {
 		data, err := read()
 		if err != nil {
@@ -86,16 +87,19 @@ func rootsLoader(path string) func() (*x509.CertPool, error) {
 
 // keyPairLoader looks for the key in the certificate's file if keyPath is empty.
 func keyPairLoader(certPath, keyPath string) func() (*tls.Certificate, error) {
-	readCert := fileReader(flagTLSCert, certPath)
+	readCert := fileReader(flagTLSCert, certPath, maxTLSFile)
 	readKey := readCert
 	if keyPath != "" {
-		readKey = fileReader(flagTLSKey, keyPath)
+		readKey = fileReader(flagTLSKey, keyPath, maxTLSFile)
 	}
 	return func() (*tls.Certificate, error) {
-		cert, errCert := readCert()
-		key, errKey := readKey()
-		if errCert != nil || errKey != nil {
-			return nil, cmp.Or(errCert, errKey)
+		cert, err := readCert()
+		if err != nil {
+			return nil, err
+		}
+		key, err := readKey()
+		if err != nil {
+			return nil, err
 		}
 		key = cleanPEM(key)
 		pair, err := tls.X509KeyPair(cleanPEM(cert), key)

@@ -37,4 +37,16 @@ type Result struct {
 	Status int
 	// Stopped says that the context ended first, and Run stopped what was left of the group.
 	Stopped bool
+	// Interrupt says whether the command got SIGINT, as far as this process can tell.
+	Interrupt Interrupt
 }
+
+// Interrupt says whom a SIGINT has reached.
+type Interrupt int
+
+// The kinds of [Interrupt].
+const (
+	NotInterrupted   Interrupt = iota
+	Interrupted                // this process, which passes it on if there is a command
+	InterruptedAlone           // only the command, which has died of it while it had the terminal
+)

@@ -10,6 +10,9 @@ import (
 // Run returns [ErrUnsupported].
 func Run(context.Context, *exec.Cmd, Options) (Result, error) { return Result{}, ErrUnsupported }
 
+// Raise does nothing here.
+func (Interrupt) Raise() {}
+
 // Signals collects the signals that are meant for the command.
 type Signals struct{}
 

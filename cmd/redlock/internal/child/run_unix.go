@@ -111,6 +111,9 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 				result.Status = now.ExitStatus()
 			case now.Signaled():
 				result.Status = 128 + int(now.Signal())
+				if now.Signal() == syscall.SIGINT && result.Interrupt == NotInterrupted && j.tty.isWith(j.group) {
+					result.Interrupt = InterruptedAlone
+				}
 			default: // now.Stopped() is false on some systems
 				j.paused(syscall.Signal(now >> 8 & 0xff))
 				continue
@@ -122,6 +125,9 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 			j.tty.takeBack(j.group)
 			gone = time.After(0)
 		case s := <-j.Signals.c:
+			if s == syscall.SIGINT && result.Interrupt == NotInterrupted {
+				result.Interrupt = Interrupted
+			}
 			enough := false
 			if slices.Contains(ending, s) || slices.Contains(crashing, s) {
 				enough = ended && !asked.IsZero() && time.Since(asked) > together

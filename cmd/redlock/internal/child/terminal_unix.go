@@ -35,9 +35,12 @@ func openTerminal() *terminal {
 	return &terminal{fd: fd, home: syscall.Getpgrp()}
 }
 
+// isWith reports whether the group is in the foreground.
+func (t *terminal) isWith(group int) bool { return t != nil && t.foreground() == group }
+
 // takeBack takes the foreground back from the group, so that Ctrl-C reaches us.
 func (t *terminal) takeBack(group int) {
-	if t != nil && t.foreground() == group {
+	if t.isWith(group) {
 		t.setForeground(t.home)
 	}
 }

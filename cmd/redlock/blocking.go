@@ -1,0 +1,72 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"time"
+)
+
+// A read or write on a pipe, a terminal or a network file system can block for ever, and no context
+// interrupts it. This file lets the program end nevertheless.
+
+// patience is how long input or output may take even though the program should not wait.
+const patience = time.Second
+
+// await returns the result of f, or the cause of ctx if that ends first. Then f is abandoned, and
+// ends with the program.
+func await[T any](ctx context.Context, f func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := f()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var none T
+		return none, context.Cause(ctx)
+	}
+}
+
+// limitReading returns a context for reading files, which ends after wait unless that is 0. Its
+// cause is no [context.DeadlineExceeded], which would pass for a lock that others hold.
+func limitReading(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+	if wait <= 0 {
+		return context.WithCancel(ctx)
+	}
+	wait = max(wait, patience)
+	return context.WithTimeoutCause(ctx, wait, fmt.Errorf("gave up after %v", wait))
+}
+
+// impatientWriter is an output that cannot keep the program from ending: once ctx has ended, it
+// abandons a write that blocks.
+type impatientWriter struct {
+	ctx context.Context
+	out io.Writer
+}
+
+func (w impatientWriter) Write(p []byte) (int, error) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(w.ctx))
+	defer cancel(nil)
+	defer context.AfterFunc(w.ctx, func() {
+		pause(ctx, patience)
+		cancel(context.Cause(w.ctx))
+	})()
+	p = bytes.Clone(p) // An abandoned write outlives the caller's buffer.
+	return await(ctx, func() (int, error) { return w.out.Write(p) })
+}
+
+// bare returns the output behind an [impatientWriter]. A child must inherit the file itself.
+func bare(w io.Writer) io.Writer {
+	if impatient, ok := w.(impatientWriter); ok {
+		return impatient.out
+	}
+	return w
+}

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestCtrlCStopsALoopUnlessTheCommandHandlesIt(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		job   string
+		stops bool
+	}{
+		"it dies":                    {"echo ready; exec sleep 1000", true},
+		"it dies with the terminal":  {"read line; echo ready; exec sleep 1000", true},
+		"it cleans up and exits 130": {`trap "exit 130" INT; echo ready; while :; do sleep 0.1; done`, true},
+		"it exits with 3":            {`trap "exit 3" INT; echo ready; while :; do sleep 0.1; done`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := redlocktest.Start(t, 1)
+			screen, p := onTerminal(t, cluster, `for i in 1; do "$R" run job -- sh -c '`+test.job+`'; echo "went on after $?"; done`)
+			screen.send("a line\n")
+			screen.await("ready", 1)
+			screen.send(ctrlC)
+			p.status()
+			assert.Equal(t, test.stops, p.diedOf(syscall.SIGINT), screen.shown.String())
+			if !test.stops {
+				screen.await("went on after 3", 1)
+			}
+			assert.Empty(t, cluster.Holders("job"))
+		})
+	}
+}
+
+func TestStatus130WithoutCtrlCIsOnlyAStatus(t *testing.T) {
+	t.Parallel()
+	p := start(t, redlocktest.Start(t, 1), "run", "job", "--", "sh", "-c", "exit 130")
+	assert.Equal(t, 130, p.status())
+	assert.False(t, p.diedOf(syscall.SIGINT))
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/urfave/cli/v3"
+)
+
+func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
+	for _, test := range []struct{ names, flags, meant string }{
+		{"REDLOCK_FAILOVER_GAURD REDLOCK_RESTART_GUARD", "", "REDLOCK_FAILOVER_GUARD"},
+		{"REDLOK_RESTARTGUARD", "", "REDLOCK_RESTART_GUARD"},
+		{"redlock_key_prefix", "", "REDLOCK_KEY_PREFIX"},
+		{"REDLOCK_NODE", "", "REDLOCK_NODES"},
+		{"REDLOCK_FAILOVER", "", "REDLOCK_FAILOVER_GUARD"},
+		{"REDLOCK_RESTART_GUARD_SECONDS", "", "REDLOCK_RESTART_GUARD"},
+		{"REDLOCK_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
+		{"REDLOCK_GUARD", "--failover-guard 1m", ""},
+		{"REDLOCK_KEY_PREFIX REDLOCK_KEY_PREFIX2", "", ""},
+		{"REDLOCK_NAME REDLOCK_TOKEN REDLOCK_FENCING_TOKEN REDLOCK_TEST_BACKEND", "", ""},
+		{"REDLOCK_SERVICE_HOST REDLOCK_PORT REDLOCK_EXPORTER_PORT_9121_TCP REDLOCK_TLS_PORT REDLOCK_FAILOVER_PORT", "", ""},
+		{"REDLOCK REDLOCK_PASSWORD REDLOCK_KEY REDLOCK_TIMEOUT REDLOCK_TTL REDIS_NODES", "", ""},
+	} {
+		var env []string
+		for name := range strings.FieldsSeq(test.names) {
+			env = append(env, name+"=4711s")
+		}
+		_, out, errs := program(t.Context(), env, strings.Fields(test.flags+" list")...)
+		assert.Empty(t, out, test)
+		assert.NotContains(t, errs, "4711", test)
+		if test.meant == "" {
+			assert.NotContains(t, errs, "misspelt", test)
+		} else {
+			assert.Regexp(t, "misspelt.* variable="+strings.Fields(test.names)[0]+` did_you_mean="?`+test.meant+"\"?\n", errs)
+		}
+	}
+}
+
+func TestEveryVariableIsNamedAfterItsFlagAndResemblesNoOther(t *testing.T) {
+	for _, f := range nodeFlags() {
+		flag := f.Names()[0]
+		assert.Contains(t, append(f.(cli.DocGenerationFlag).GetEnvVars(), envKeyPrefix), variableOf(flag))
+		assert.Equal(t, []string{flag}, flagsMeantBy(variableOf(flag)))
+	}
+}
+
+func FuzzAnAddedByteIsOneTypo(f *testing.F) {
+	f.Add("REDLOCK_", byte('_'), "NODES")
+	f.Fuzz(func(t *testing.T, before string, added byte, after string) {
+		right, wrong := before+after, before+string([]byte{added})+after
+		assert.False(t, withinTypos(right, wrong, 0))
+		assert.True(t, withinTypos(right, wrong, 1))
+		assert.True(t, withinTypos(wrong, right, 1))
+		assert.Equal(t, flagsMeantBy(wrong), flagsMeantBy(wrong+"_"))
+	})
+}
