@@ -53,14 +53,24 @@ type impatientWriter struct {
 }
 
 func (w impatientWriter) Write(p []byte) (int, error) {
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(w.ctx))
-	defer cancel(nil)
-	defer context.AfterFunc(w.ctx, func() {
-		pause(ctx, patience)
-		cancel(context.Cause(w.ctx))
-	})()
+	ctx, cancel := linger(w.ctx)
+	defer cancel()
 	p = bytes.Clone(p) // An abandoned write outlives the caller's buffer.
 	return await(ctx, func() (int, error) { return w.out.Write(p) })
+}
+
+// linger returns a context that ends with the cause of parent, but [patience] later. If parent has
+// already ended, that time starts now.
+func linger(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, func() {
+		pause(ctx, patience)
+		cancel(context.Cause(parent))
+	})
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
 }
 
 // bare returns the output behind an [impatientWriter]. A child must inherit the file itself.

@@ -1,22 +1,28 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestCtrlCStopsALoopUnlessTheCommandHandlesIt(t *testing.T) {
 	t.Parallel()
+	// The last program says that it is ready, because a shell could lose a signal just before exec.
+	ready := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(ready, []byte("ready\n"), 0o600))
 	for name, test := range map[string]struct {
 		job   string
 		stops bool
 	}{
-		"it dies":                    {"echo ready; exec sleep 1000", true},
-		"it dies with the terminal":  {"read line; echo ready; exec sleep 1000", true},
+		"it dies":                    {"exec tail -f " + ready, true},
+		"it dies with the terminal":  {"read line; exec tail -f " + ready, true},
 		"it cleans up and exits 130": {`trap "exit 130" INT; echo ready; while :; do sleep 0.1; done`, true},
 		"it exits with 3":            {`trap "exit 3" INT; echo ready; while :; do sleep 0.1; done`, false},
 	} {

@@ -79,6 +79,16 @@ func TestRunTellsTheCommandWhatItHolds(t *testing.T) {
 	assert.Equal(t, token(t, cluster, "a"), token(t, cluster, "b"))
 }
 
+func TestTheCommandInheritsFilesAndNoPipesToThem(t *testing.T) {
+	t.Parallel()
+	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	require.NoError(t, err)
+	defer file.Close()
+	cmd := commandLine(t, redlocktest.Start(t, 1), "run", "job", "--", "sh", "-c", "test -f /dev/fd/1 && test -f /dev/fd/2")
+	cmd.Stdout, cmd.Stderr = file, file
+	assert.NoError(t, cmd.Run())
+}
+
 func TestRunRenewsTheLock(t *testing.T) {
 	t.Parallel()
 	cluster := redlocktest.Start(t, 3)
