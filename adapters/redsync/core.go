@@ -96,7 +96,16 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 		}
 		nodes[i].RestartGuard = 0 // does not count; see [redis.Pool]
 	}
-	locker, err := redlock.NewWithNodes(nodes, append([]redlock.Option{compat.WithEvenNodes()}, opts...)...)
+	opts = append([]redlock.Option{compat.WithEvenNodes()}, opts...)
+	var locker *redlock.Locker
+	var err error
+	if addrs, ok := addressesOf(pools); ok {
+		// Addresses have no client that carries a dialer or certificates, and only New takes these
+		// as options.
+		locker, err = redlock.New(addrs, opts...)
+	} else {
+		locker, err = redlock.NewWithNodes(nodes, opts...)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,7 @@ func TestARedsyncForEachLockSharesItsConnections(t *testing.T) {
 	for name, newPool := range map[string]func() redis.Pool{
 		"redigo":   func() redis.Pool { return redigo.NewPool(pool) },
 		"go-redis": func() redis.Pool { return goredis.NewPool(client) },
+		"address":  func() redis.Pool { return redsync.NewAddressPool(node.Addr()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var wg sync.WaitGroup

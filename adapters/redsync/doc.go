@@ -4,6 +4,7 @@
 //	github.com/go-redsync/redsync/v4…  →  github.com/redquorum/go-redlock/adapters/redsync…
 //
 // This also works for the packages redis, redis/redigo and redis/goredis/v9 below it.
+// In place of any other driver, such as rueidis, valkey-go or go-redis v8, use [NewAddressPool].
 //
 // Both libraries set, renew and delete the same keys in the same way. So programs
 // that have migrated and programs that have not exclude each other.

@@ -38,3 +38,27 @@ func Example() {
 	}
 	// Output: holding my-global-mutex
 }
+
+// A program that used redsync's driver for rueidis, valkey-go or go-redis v8 passes the address of
+// its client instead.
+func ExampleNewAddressPool() {
+	cluster, err := redlocktest.New(1) // A program has an address of its own.
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer cluster.Close()
+
+	rs := redsync.New(redsync.NewAddressPool("redis://" + cluster.Addrs()[0]))
+	defer func() { _ = rs.Close() }()
+	mutex := rs.NewMutex("my-global-mutex")
+	if err := mutex.Lock(); err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println("holding", mutex.Name())
+	if _, err := mutex.Unlock(); err != nil {
+		fmt.Println(err)
+	}
+	// Output: holding my-global-mutex
+}

@@ -13,8 +13,8 @@ import (
 // Redsync makes mutexes on a fixed set of nodes. It is safe for concurrent use. The zero
 // value has no nodes, and its mutexes fail with [ErrFailed].
 //
-// Those that [New] makes of the same redigo pools or go-redis clients share their connections.
-// So a program may make one for each lock.
+// Those that [New] makes of the same redigo pools, go-redis clients or addresses share their
+// connections. So a program may make one for each lock.
 type Redsync struct {
 	*handle
 }

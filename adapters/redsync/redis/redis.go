@@ -10,7 +10,7 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// Pool is one node. Package redigo makes one of a redigo pool.
+// Pool is one node. Package redigo makes one of a redigo pool, and redsync.NewAddressPool of an address.
 //
 // It has one method more than redsync's interface. In a Pool of your own, return what
 // adapters/goredis.Node returns for your client, or pool.Config{Address: name, Redigo: p} for a redigo pool p.
