@@ -1,0 +1,66 @@
+// Package redlockgocron lets gocron v2 run each job on one of many replicas. A [Locker] takes a
+// lock for each run. An [Elector] lets one replica run all jobs. Both renew their locks.
+//
+//	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
+//
+//	locker, err := redlock.New(addrs)
+//	...
+//	defer locker.Close()
+//	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second) // the minimum hold
+//	...
+//	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(jobLocker))
+//	...
+//	defer scheduler.Shutdown() // before locker.Close, which ends the locks of running jobs
+//
+// # gocron cannot stop a job whose lock is lost
+//
+// gocron asks for the lock before a run, and does not look at it again. If the lock or the
+// leadership is lost, as in a long outage of Redis, the job goes on, and another replica may start
+// it too. This package can only log that. [redlock.Locker.DoOnce] can stop the job, because it
+// cancels the job's context. Where overlapping runs do harm, call DoOnce inside the job, and give
+// the scheduler neither a Locker nor an Elector.
+//
+// # Choosing the minimum hold
+//
+// Replicas never start a job at quite the same time. So a Locker keeps the lock for the minimum
+// hold after a run began, even if the run is over. Meanwhile the other replicas try to get it for
+// half the minimum hold, and for two seconds at most, because simultaneous single attempts can
+// split the votes and leave the job to nobody. Choose a minimum hold that is
+//
+//   - longer than that wait plus the largest difference between the replicas' start times. This
+//     includes their clocks, and the queue of gocron.WithLimitConcurrentJobs, where waiting for a
+//     lock occupies a slot. A replica that comes later repeats the run.
+//   - shorter than the job's interval. Otherwise runs are skipped, and a warning is logged. Jobs
+//     can have Lockers of their own, with gocron.WithDistributedJobLocker.
+//   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard].
+//
+// A gocron.DurationJob counts from the start of each process, so replicas start it at unrelated
+// times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector.
+//
+// # Skipped runs
+//
+// gocron skips a run after any error, and logs nothing. If another replica has the lock or leads,
+// the error is [redlock.ErrTaken]. Any other error, usually [redlock.ErrNoQuorum], means that
+// perhaps no replica runs the job, and this package logs it at level Error (see [WithLogger]).
+// With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
+// repeated.
+//
+// While the failover guard pauses new locks, a Locker waits, so the job runs late, and once. An
+// Elector does not wait: if no replica leads, the runs during the pause are skipped and logged.
+//
+// # Keys
+//
+// The key of a job is the [redlock.WithKeyPrefix] of the redlock.Locker, followed by the job's
+// name. Give each job a name of its own with gocron.WithName. The default is the name of its Go
+// function, which other jobs and programs may share, and which changes when the code moves.
+//
+// # Migrating from gocron-redis-lock
+//
+// gocron-redis-lock takes a redsync mutex that is named after the job. Give [redlock.New] the same
+// Redis and database as its only node, and keep the keys as they are: add no key prefix. Then old
+// and new replicas exclude each other, and you can replace them one at a time.
+//
+// The old replicas have no minimum hold and ignore the guards. Until the last one is gone, a new
+// replica repeats a run that an old one finishes while the new one waits. An Elector uses another
+// key, and does not exclude replicas that lock each job.
+package redlockgocron
