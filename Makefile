@@ -163,9 +163,9 @@ bench: check-go ## compare with other lock libraries on local nodes, and keep th
 bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
-# The latest release, and its modules that programs import.
+# The latest release, and the modules that programs import.
 RELEASED       := 0fb7863b93df210362528f33a9ed8ff8738a4232
-PUBLIC_MODULES := . adapters/goredis adapters/prometheus adapters/redsync
+PUBLIC_MODULES := . adapters/gocron adapters/goredis adapters/otel adapters/prometheus adapters/redsync
 
 .PHONY: api
 api: check-go $(APIDIFF) ## list the changes to the exported API since the latest release, and fail if one breaks programs

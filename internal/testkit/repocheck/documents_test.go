@@ -119,7 +119,7 @@ func TestThePackageCommentNamesEveryOption(t *testing.T) {
 func TestTheLinksInCommentsLeadToExportedNames(t *testing.T) {
 	link := regexp.MustCompile(`\[\*?((?:[a-z]\w*\.)?[A-Z]\w*(?:\.[A-Z]\w*)?)\]`)
 	exported := make(map[string]map[string]bool) // by the package's name
-	all := sources(t, "redlock", "pool", "clock", "internal", "adapters/prometheus")
+	all := sources(t, "redlock", "pool", "clock", "internal", "adapters/gocron", "adapters/otel", "adapters/prometheus")
 	for _, s := range all {
 		if exported[s.file.Name.Name] == nil {
 			exported[s.file.Name.Name] = make(map[string]bool)
