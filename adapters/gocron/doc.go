@@ -60,7 +60,7 @@
 // Redis and database as its only node, and keep the keys as they are: add no key prefix. Then old
 // and new replicas exclude each other, and you can replace them one at a time.
 //
-// The old replicas have no minimum hold and ignore the guards. Until the last one is gone, a new
-// replica repeats a run that an old one finishes while the new one waits. An Elector uses another
-// key, and does not exclude replicas that lock each job.
+// The old replicas have no minimum hold and ignore the guards. So until the last one is gone, a
+// replica can repeat a run that has just ended. An Elector uses another key, and does not exclude
+// replicas that lock each job.
 package redlockgocron

@@ -45,6 +45,16 @@ func TestASuccessorDoesNotRepeatTheLastRunOfTheLeader(t *testing.T) {
 	})
 }
 
+func TestALeaderThatIsSteppingDownStartsNoJob(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, s *scene) {
+		leader := s.elector(s.connect())
+		require.NoError(t, leader.IsLeader(t.Context()))
+		go func() { assert.NoError(t, leader.Close()) }()
+		time.Sleep(time.Second)
+		require.ErrorIs(t, leader.IsLeader(t.Context()), redlock.ErrClosed)
+	})
+}
+
 func TestAnOutageEndsTheLeadershipIsLoggedAndPasses(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, s *scene) {
 		leader := s.elector(s.connect())

@@ -112,9 +112,10 @@ func (s *scene) start(distributed gocron.SchedulerOption, r replica) (shutdown f
 	return shutdown
 }
 
-func seconds(all ...time.Duration) []time.Duration {
-	for i := range all {
-		all[i] *= time.Second
+func seconds(counts ...int) []time.Duration {
+	all := make([]time.Duration, len(counts))
+	for i, n := range counts {
+		all[i] = time.Duration(n) * time.Second
 	}
 	return all
 }

@@ -22,8 +22,8 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a Locker for gocron.WithDistributedLocker or gocron.WithDistributedJobLocker.
-// No replica starts a job again within minHold, which must be at least 500 ms. The package comment
-// says how to choose it.
+// After a run, the job stays locked until minHold after its start (see [redlock.WithMinHold]).
+// minHold must be at least 500 ms. The package comment says how to choose it.
 //
 // NewLocker does not connect. It returns [redlock.ErrConfig] if an argument makes no sense.
 func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*Locker, error) {

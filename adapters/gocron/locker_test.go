@@ -48,7 +48,8 @@ func TestSplitVotesDoNotLeaveTheJobToNobody(t *testing.T) {
 		// Two rivals have won one vote each, and withdraw them without a notification.
 		s.nodes.Node(0).Set(job, "first rival", 10*time.Millisecond)
 		s.nodes.Node(1).Set(job, "second rival", 10*time.Millisecond)
-		s.start(gocron.WithDistributedLocker(s.locker(500*time.Millisecond, redlock.WithMaxAttempts(1))), replica{every: time.Hour})
+		l := s.locker(500*time.Millisecond, redlock.WithMaxAttempts(1), redlock.WithRetryDelay(time.Second, time.Second))
+		s.start(gocron.WithDistributedLocker(l), replica{every: time.Hour})
 		time.Sleep(5 * time.Second)
 		assert.Equal(t, seconds(0), s.started())
 	})

@@ -59,7 +59,9 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 	case minHold < shortestHold:
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
 	}
-	s.lockOptions = slices.Concat([]redlock.LockOption{redlock.WithWaitForGuard(true)}, s.lockOptions, []redlock.LockOption{
+	// Several retries must fit into the wait, which can be as short as the default retry delay.
+	defaults := []redlock.LockOption{redlock.WithWaitForGuard(true), redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}
+	s.lockOptions = slices.Concat(defaults, s.lockOptions, []redlock.LockOption{
 		redlock.WithMinHold(minHold), redlock.WithMaxWait(s.wait()), redlock.WithMaxAttempts(0), redlock.WithAutoRenew(true),
 	})
 
