@@ -123,7 +123,7 @@ func TestTheLossOfAMajorityStopsACommandAndWhatItHasStarted(t *testing.T) {
 	assert.Empty(t, r.line(), "somebody is left")
 	_ = r.cmd.Wait() // the state says more
 	assert.Equal(t, 195, r.cmd.ProcessState.ExitCode())
-	assert.Contains(t, r.errs.String(), `the lock is running out: renew "job": `)
+	assert.Contains(t, r.errs.String(), `; the lock is running out`)
 	assert.Contains(t, r.errs.String(), c.Node(2).Addr())
 }
 

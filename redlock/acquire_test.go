@@ -81,7 +81,7 @@ func TestTheErrorOfATakenLockSaysWhoHoldsItAndForHowLong(t *testing.T) {
 			require.InDelta(t, 40*time.Second, failed.TTL, float64(time.Second))
 		}
 		_, err := l.TryAcquire(t.Context(), job)
-		require.ErrorContains(t, err, `redlock: acquire "job": others hold the lock: owner "web 1": 0 granted of 2 needed`)
+		require.ErrorContains(t, err, `redlock: "job" is held by "web 1" (2 of 3 nodes needed: `)
 	})
 }
 
@@ -97,7 +97,7 @@ func TestAHolderWithoutAValidLabelHasNone(t *testing.T) {
 		}
 		c.Node(0).Set(job, "a cached page", 0)
 		_, err := l.TryAcquire(t.Context(), job)
-		require.ErrorContains(t, err, "others hold the lock: the key never ends")
+		require.ErrorContains(t, err, `"job" is held by another client, and the key never expires`)
 	})
 }
 
@@ -237,7 +237,7 @@ func TestSeveralNamesAreLockedTogetherOrNotAtAll(t *testing.T) {
 		failed := requireQuorumError(t, err)
 		require.Equal(t, []string{"b", "c", "d", "x"}, failed.Names)
 		require.Equal(t, []string{"b", "c"}, failed.Held)
-		require.Contains(t, err.Error(), `others hold the lock ("b", "c")`)
+		require.Contains(t, err.Error(), `"b", "c" are held by`)
 		requireFree(t, c, "d", "x")
 
 		require.NoError(t, k.Release(t.Context()))
@@ -411,7 +411,7 @@ func TestNodeErrorsAreFoundThroughTheQuorumError(t *testing.T) {
 		var node *redlock.NodeError
 		require.ErrorAs(t, err, &node)
 		require.Equal(t, c.Node(1).Addr(), node.Addr)
-		require.Contains(t, node.Error(), node.Addr+": acquire: ")
+		require.Contains(t, node.Error(), " ("+node.Addr+")")
 		require.ErrorContains(t, errors.Unwrap(node), "refused")
 	})
 }

@@ -68,7 +68,7 @@ func TestTheHolderOfTwoLocksLearnsOfADeletedKeyWithinHalfASecond(t *testing.T) {
 					each(c, upTo(3), func(n *redlocktest.Node) { n.Delete(job + "0"); n.Delete(job + "1") })
 					time.Sleep(time.Second / 2)
 					require.Equal(t, 2, countLost(locks), "at an age of %v", age)
-					require.ErrorContains(t, locks[0].Err(), "lost: deleted")
+					require.ErrorContains(t, locks[0].Err(), "was deleted")
 				}
 			})
 		})
@@ -262,7 +262,7 @@ func TestACheckExplainsItsLossAlthoughARenewalHasBegun(t *testing.T) {
 		c.Node(0).Set(k.Name(), "rival", time.Hour)
 		c.Node(0).SetDelay(50 * time.Millisecond)
 		time.Sleep(checkEvery + 10*time.Millisecond)
-		require.ErrorContains(t, k.Renew(t.Context()), "lost: stolen")
+		require.ErrorContains(t, k.Renew(t.Context()), "another client has taken")
 	})
 }
 

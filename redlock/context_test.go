@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -23,7 +24,14 @@ func requireEnded(t *testing.T, err error, ctx context.Context) { //nolint:reviv
 	requireShape(t, err)
 	require.ErrorIs(t, err, ctx.Err())
 	require.ErrorIs(t, err, context.Cause(ctx))
-	require.Contains(t, err.Error(), context.Cause(ctx).Error())
+	switch cause := context.Cause(ctx); cause { //nolint:errorlint // Any other cause has a text of its own.
+	case context.Canceled:
+		require.ErrorContains(t, err, "redlock: canceled; ")
+	case context.DeadlineExceeded:
+		require.Regexp(t, "timed out|waited|wait was over", err.Error())
+	default:
+		require.ErrorContains(t, err, strings.TrimPrefix(cause.Error(), "redlock: "))
+	}
 }
 
 func TestAnEndedContextSendsNothing(t *testing.T) {
@@ -183,7 +191,7 @@ func TestACauseThatWrapsTheContextsErrorIsShownOnce(t *testing.T) {
 		cause := fmt.Errorf("shutting down: %w", context.Canceled)
 		cancel(cause)
 		_, err := l.TryAcquire(ctx, job)
-		require.EqualError(t, err, `redlock: acquire "job": shutting down: context canceled`)
+		require.EqualError(t, err, `redlock: shutting down: context canceled; cannot acquire "job"`)
 		require.ErrorIs(t, err, cause)
 	})
 }
@@ -314,7 +322,7 @@ func TestDoneIsClosedAtTheDeadline(t *testing.T) {
 					requireOutcome(t, context.Cause(ctx), redlock.ErrLost)
 					require.Equal(t, k.Err(), context.Cause(ctx))
 					requireOutcome(t, k.Err(), redlock.ErrLost)
-					require.ErrorContains(t, k.Err(), `redlock: lock "job" lost: expired`)
+					require.ErrorContains(t, k.Err(), "renewed in time, so the lock is lost")
 					require.Zero(t, k.Validity())
 				})
 			})

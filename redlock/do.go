@@ -12,7 +12,7 @@ import (
 // panics or ends its goroutine. The lock is renewed in the background, unless WithAutoRenew(false) is given.
 //
 // Every caller runs fn, one after the other: ten replicas that call Do run it ten times. To run
-// it once, use [WithMinHold] and [WithMaxWait], and treat ErrTaken as "another replica does it".
+// it once, use [Locker.DoOnce].
 // An ErrTaken that fn returns is about another lock, so Do's error is not ErrTaken then.
 //
 // fn's context ends when ctx does, and when the lock is lost: fn must stop then, for others may hold the lock. So a

@@ -232,7 +232,7 @@ func TestWhatAnotherLockMeetsIsNotTakenForOurs(t *testing.T) {
 		require.ErrorIs(t, err, errTest)
 		var failed *redlock.QuorumError
 		require.ErrorAs(t, err, &failed)
-		require.ErrorContains(t, err, `while holding "job": redlock: acquire "ledger": others hold the lock`)
+		require.Regexp(t, `(?s)^redlock: "ledger" is held by .*; this happened while "job" was held$`, err.Error())
 	})
 }
 

@@ -5,23 +5,21 @@
 //	locker, err := redlock.New([]string{"redis1:6379", "redis2:6379", "redis3:6379"})
 //	...
 //	defer locker.Close()
-//	err = locker.Do(ctx, "invoices", func(ctx context.Context, lock *redlock.Lock) error {
-//		return sendInvoices(ctx) // ctx ends if the lock is lost
-//	}, redlock.WithMaxWait(5*time.Second), redlock.WithWaitForGuard(true),
-//		redlock.WithMinHold(time.Minute), redlock.WithMaxHold(12*time.Hour))
-//	if errors.Is(err, redlock.ErrTaken) {
-//		return nil // the job runs elsewhere, or began less than a minute ago
-//	}
+//	return locker.Do(ctx, "account:42", func(ctx context.Context, _ *redlock.Lock) error {
+//		log.Print("holding the lock") // Pass ctx to your work: it is cancelled if the lock is lost.
+//		return nil
+//	})
 //
-// [Locker.Do] is the recommended way. It renews the lock while the function runs, cancels the
-// function's context if the lock is lost, and always releases the lock. With the first two options,
-// usually one replica runs it. Without them it runs on all replicas, one after the other.
+// [Locker.Do] is the recommended way. It waits for the lock, renews it while the function runs,
+// cancels the function's context if the lock is lost, and always releases the lock. All callers run
+// the function, one after the other. To run a scheduled job on one replica, use [Locker.DoOnce].
 //
 // # Calls
 //
 //   - [New] makes a [Locker] on some nodes. Make one for each process, and share it.
 //   - [Locker.Do] runs a function under a lock, and [Locker.DoAll] under several. [Locker.DoWith] takes
 //     any way to acquire one.
+//   - [Locker.DoOnce] runs a function in one of all callers that come at about the same time.
 //   - [Locker.Acquire] waits for a lock and returns it. [Locker.TryAcquire] makes one attempt.
 //   - [Locker.AcquireAll] and [Locker.TryAcquireAll] lock several names, all or none.
 //   - [Locker.Resume] takes over a lock from another process.
@@ -40,7 +38,7 @@
 //
 //   - [WithTTL], 10 s: how long a lock outlives a holder that crashed
 //   - [WithMaxWait], unlimited: how long to wait for the lock; 0: make one attempt
-//   - [WithWaitForGuard], off: a pause of the failover guard does not use up the wait
+//   - [WithWaitForGuard], off: a pause of a guard does not use up the wait
 //   - [WithMinHold], 0: how long to keep others out, even after an early release
 //   - [WithMaxHold], unlimited: how long a lock can be held before it counts as lost
 //   - [WithAutoRenew], on in Do, otherwise off: renew in the background

@@ -51,7 +51,7 @@ func TestPermanentFailuresOfAMajorityEndAcquireAtOnce(t *testing.T) {
 						require.Equal(t, 3, failed.Failed)
 						for _, i := range []int{1, 2, 4} {
 							require.ErrorContains(t, failed.Nodes[i].Err, text)
-							require.ErrorContains(t, err, c.Node(i).Addr()+": acquire: ")
+							require.ErrorContains(t, err, c.Node(i).Addr())
 						}
 						require.ErrorContains(t, err, text)
 						var answer redis.Error
@@ -86,7 +86,8 @@ func TestFailuresOfAMinorityDoNotMatterButShow(t *testing.T) {
 					requireOutcome(t, err, redlock.ErrTaken)
 					for _, i := range []int{0, 3} {
 						require.ErrorContains(t, requireQuorumError(t, err).Nodes[i].Err, text)
-						require.ErrorContains(t, err, c.Node(i).Addr()+": acquire: "+text)
+						require.ErrorContains(t, err, c.Node(i).Addr())
+						require.ErrorContains(t, err, text)
 					}
 					require.NoError(t, k.Release(t.Context()))
 				})

@@ -87,7 +87,7 @@ func (e *QuorumError) holders() string {
 	return quoted(names) + verb + state + " by " + holder
 }
 
-// failures lists what has gone wrong on the nodes, each cause once. Refusals are in the outcome
+// failures lists what has gone wrong on the nodes, each cause once. Other holders are in the outcome
 // already, and nodes that have not replied yet matter only if the others do not explain an outage.
 func (e *QuorumError) failures() string {
 	overdue := errors.Is(e.Outcome, ErrNoQuorum) && e.Granted+e.Refused < e.Quorum && e.Failed <= len(e.Nodes)-e.Quorum
@@ -95,7 +95,7 @@ func (e *QuorumError) failures() string {
 	addrs := map[string][]string{}
 	for _, n := range e.Nodes {
 		pending := errors.Is(n.Err, errPending)
-		if n.Err == nil || n.Vote == VoteRefused && e.Outcome != nil && !errors.Is(e.Outcome, ErrNoQuorum) || errors.Is(n.Err, errHeld) || pending && !overdue {
+		if n.Err == nil || errors.Is(n.Err, errHeld) || pending && !overdue {
 			continue
 		}
 		cause := "no reply yet"

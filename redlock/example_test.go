@@ -65,6 +65,23 @@ func ExampleLocker_Do() {
 	// <nil>
 }
 
+// Every replica calls DoOnce when the job is due, and one of them runs it.
+func ExampleLocker_DoOnce() {
+	locker, stop := newExample()
+	defer stop()
+
+	for replica := range 3 {
+		ran, err := locker.DoOnce(context.Background(), "report", time.Minute, func(ctx context.Context, _ *redlock.Lock) error {
+			return ctx.Err() // Write the report here.
+		})
+		fmt.Println(replica, ran, err)
+	}
+	// Output:
+	// 0 true <nil>
+	// 1 false <nil>
+	// 2 false <nil>
+}
+
 // One attempt: whoever does not get the lock does something else.
 func ExampleLocker_TryAcquire() {
 	locker, stop := newExample()
@@ -107,7 +124,7 @@ func ExampleLock_Context() {
 	}
 	fmt.Println(errors.Is(lock.Release(context.Background()), redlock.ErrLost))
 	// Output:
-	// redlock: lock "invoices" lost: expired
+	// redlock: "invoices" was not renewed in time, so the lock is lost
 	// true
 }
 

@@ -83,7 +83,7 @@ func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (
 // with Acquire, the lock ends before its TTL is over unless you renew it.
 //
 // Contenders that try in the same moment can split the votes. Then each of them gets ErrTaken. Where one must get the
-// lock, as for a job that starts on many replicas at once, use Acquire or Do with [WithMaxWait].
+// lock, use Acquire or Do with [WithMaxWait], or [Locker.DoOnce] for a job that starts on many replicas at once.
 func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	return l.lock(ctx, []string{name}, opts, false)
 }

@@ -52,7 +52,7 @@ func TestALockOfSeveralNamesIsLostWithAnyOfThem(t *testing.T) {
 	for _, name := range names {
 		for reason, strike := range map[string]func(*redlocktest.Node){
 			"deleted": func(n *redlocktest.Node) { n.Delete(name) },
-			"stolen":  func(n *redlocktest.Node) { n.Set(name, "another's", time.Hour) },
+			"taken":   func(n *redlocktest.Node) { n.Set(name, "another's", time.Hour) },
 		} {
 			t.Run(name+" "+reason, func(t *testing.T) {
 				synctest.Test(parallel(t), func(t *testing.T) {

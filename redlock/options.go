@@ -128,7 +128,7 @@ func WithMaxHold(d time.Duration) LockOption {
 // the keys expire at that time. It returns ErrNoQuorum if too few nodes confirm that. Default 0. It must not exceed
 // [WithMaxHold], nor 366 days. Unless it is 0, it must be at least 1 ms.
 //
-// It is for jobs that start by the clock on many replicas: one whose clock is behind must not run the job again. d must be
+// For a job that starts by the clock on many replicas, [Locker.DoOnce] derives it. To do that by hand, make d
 // longer than [WithMaxWait] plus the largest difference between the clocks, and shorter than the time between two runs. A
 // job that fails cannot be retried until d is over.
 //
@@ -193,7 +193,7 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // After each such event, and at the first use of a server, no new lock is granted for
 // 1.25 × (maxTTL + 3 s), from when a client first notices. Locks that the new master has go on being
 // renewed. Acquire and Do wait for the end of the pause, within [WithMaxWait]; a single attempt returns
-// ErrNoQuorum with [QuorumError.Pause]. For scheduled jobs, see [WithWaitForGuard].
+// ErrNoQuorum with [QuorumError.Pause]. [Locker.DoOnce] waits the pause out.
 //
 // While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
 // The key of a crashed holder lasts about four seconds longer than its TTL.

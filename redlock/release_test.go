@@ -161,7 +161,7 @@ func TestASecondReleaseReturnsTheFirstResult(t *testing.T) {
 		err := lost.Release(t.Context())
 		requireOutcome(t, err, redlock.ErrLost)
 		_ = requireQuorumError(t, err)
-		require.ErrorContains(t, err, "the keys were gone or taken")
+		require.ErrorContains(t, err, "the key was deleted")
 		before := commands(c)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -107,7 +107,7 @@ func TestALockThatAMajorityLostIsLost(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		for reason, strike := range map[string]func(*redlocktest.Node){
 			"deleted": func(n *redlocktest.Node) { n.Delete(job) },
-			"stolen":  func(n *redlocktest.Node) { n.Set(job, "thief", time.Minute) },
+			"taken":   func(n *redlocktest.Node) { n.Set(job, "thief", time.Minute) },
 		} {
 			t.Run(fmt.Sprintf("%s on %d of %d", reason, n/2+1, n), func(t *testing.T) {
 				synctest.Test(parallel(t), func(t *testing.T) {
@@ -125,7 +125,7 @@ func TestALockThatAMajorityLostIsLost(t *testing.T) {
 					require.Equal(t, "renew", failed.Op)
 					require.Equal(t, n/2+1, failed.Refused)
 					require.Len(t, failed.Nodes, n)
-					require.ErrorContains(t, err, `redlock: lock "job" lost: `+reason)
+					require.ErrorContains(t, err, reason)
 					for i := range n/2 + 1 {
 						require.ErrorContains(t, err, c.Node(i).Addr())
 					}
@@ -149,7 +149,7 @@ func TestALockThatAMajorityLostIsLost(t *testing.T) {
 func TestALockThatAMinorityLostIsKept(t *testing.T) {
 	for fault, strike := range map[string]func(*redlocktest.Node){
 		"deleted": func(n *redlocktest.Node) { n.Delete(job) },
-		"stolen":  func(n *redlocktest.Node) { n.Set(job, "thief", time.Minute) },
+		"taken":   func(n *redlocktest.Node) { n.Set(job, "thief", time.Minute) },
 		"stopped": (*redlocktest.Node).Stop,
 		"hung":    (*redlocktest.Node).Hang,
 	} {
@@ -324,7 +324,7 @@ func TestAnExpiryIsNotBlamedOnARenewalThatWasGrantedLate(t *testing.T) {
 		c.Node(0).SetReplyDelay(600 * time.Millisecond)
 		requireOutcome(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
 		<-k.Done()
-		require.EqualError(t, k.Err(), `redlock: lock "job" lost: expired`)
+		require.EqualError(t, k.Err(), `redlock: "job" was not renewed in time, so the lock is lost`)
 	})
 }
 
@@ -370,7 +370,7 @@ func TestAutoRenewFindsOutThatTheLockIsLost(t *testing.T) {
 		elapsed := took(func() { <-k.Done() })
 		require.LessOrEqual(t, elapsed, redlock.DefaultTTL/3)
 		requireOutcome(t, k.Err(), redlock.ErrLost)
-		require.ErrorContains(t, k.Err(), "stolen")
+		require.ErrorContains(t, k.Err(), "taken")
 		before := commands(c)
 		time.Sleep(time.Minute)
 		require.Equal(t, before, commands(c), "a lost lock is not renewed")
@@ -455,7 +455,7 @@ func TestAMaximumHoldEndsTheLock(t *testing.T) {
 		k := acquired(t, l, job, redlock.WithAutoRenew(true), redlock.WithMaxHold(time.Minute))
 		require.Equal(t, time.Minute, took(func() { <-k.Done() }))
 		requireOutcome(t, k.Err(), redlock.ErrLost)
-		require.EqualError(t, k.Err(), `redlock: lock "job" lost: held for the maximum of 1m0s`)
+		require.EqualError(t, k.Err(), `redlock: "job" was held for the maximum of 1m0s, so the lock is lost`)
 		before := commands(c)
 		time.Sleep(redlock.DefaultTTL)
 		require.Equal(t, before, commands(c))

@@ -74,7 +74,7 @@ func TestABrokenLockDoesNotSpread(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 		requireFree(t, c, job)
-		require.ErrorContains(t, k.Err(), "lost: deleted")
+		require.ErrorContains(t, k.Err(), "was deleted")
 	})
 }
 

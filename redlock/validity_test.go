@@ -87,7 +87,7 @@ func TestAReplyLaterThanTheTTLIsNoLock(t *testing.T) {
 			requireOutcome(t, err, redlock.ErrNoQuorum)
 			failed := requireQuorumError(t, err)
 			require.Equal(t, 2, failed.Granted)
-			require.ErrorContains(t, err, "too little of the TTL was left before a quorum replied")
+			require.ErrorContains(t, err, "too little of the TTL was left before enough nodes had replied")
 		})
 		require.Equal(t, validFor(100*time.Millisecond), elapsed, "there is no point in waiting any longer")
 		time.Sleep(10 * time.Millisecond) // shorter than what is left of the TTL
@@ -158,7 +158,7 @@ func TestValidityIsCheckedAgainAfterTheDecidingVote(t *testing.T) {
 				}
 				requireOutcome(t, err, redlock.ErrNoQuorum)
 				_ = requireQuorumError(t, err)
-				require.ErrorContains(t, err, "a quorum granted, but too late")
+				require.ErrorContains(t, err, "the nodes replied so late")
 				c.Node(0).Delete(job)
 				time.Sleep(100 * time.Millisecond) // after a long sleep, the release waits for new connections
 				requireFree(t, c, job)

@@ -16,7 +16,7 @@
 //
 // gocron asks for the lock before a run, and does not look at it again. If the lock or the
 // leadership is lost, as in a long outage of Redis, the job goes on, and another replica may start
-// it too. This package can only log that. DoOnce of [redlock.Locker] can stop the job: it
+// it too. This package can only log that. [redlock.Locker.DoOnce] can stop the job: it
 // cancels the job's context. Where overlapping runs do harm, call DoOnce inside the job, and give
 // the scheduler neither a Locker nor an Elector.
 //
@@ -45,7 +45,7 @@
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
 // repeated.
 //
-// While the failover guard pauses new locks, a Locker waits, so the job runs late, and once. An
+// While a guard pauses new locks, a Locker waits, so the job runs late, and once. An
 // Elector does not wait: if no replica leads, the runs during the pause are skipped and logged.
 //
 // # Keys

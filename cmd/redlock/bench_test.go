@@ -56,7 +56,7 @@ func TestBenchCountsWhatFailed(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, b.write(&out))
 	assert.Equal(t, 1, b.Pairs)
-	assert.Contains(t, out.String(), "\n1 failed; the last:\n  redlock: acquire")
+	assert.Contains(t, out.String(), "\n1 failed; the last:\n  redlock: \"job\" is held")
 }
 
 func TestBenchRefusesNonsense(t *testing.T) {
@@ -86,5 +86,5 @@ func TestBenchWithoutAQuorumFails(t *testing.T) {
 	status, out, errs := program(t.Context(), nil, "bench", "--nodes", strings.Join(cluster.Addrs(), ","))
 	assert.Equal(t, exitNoQuorum, status)
 	assert.Empty(t, out)
-	assert.Contains(t, errs, "no quorum of nodes")
+	assert.Contains(t, errs, "cannot acquire")
 }

@@ -13,7 +13,7 @@ import (
 // interruption is the cause of a context that a signal has ended.
 type interruption struct{ signal os.Signal }
 
-func (i *interruption) Error() string { return i.signal.String() }
+func (i *interruption) Error() string { return "ended by a signal (" + i.signal.String() + ")" }
 
 // status is what a shell says of a program that the signal has ended.
 func (i *interruption) status() int {

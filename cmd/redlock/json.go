@@ -27,6 +27,8 @@ type errorReport struct {
 	Outcome string       `json:"outcome"`
 	Status  int          `json:"status"`
 	Message string       `json:"message"`
+	Owner   string       `json:"owner,omitempty"`
+	Pause   float64      `json:"pause_ms,omitempty"`
 	Nodes   []nodeReport `json:"nodes,omitempty"`
 }
 
@@ -60,6 +62,7 @@ func describeError(err error, status int) errorReport {
 	r := errorReport{Outcome: outcome(err, status), Status: status, Message: shorten(message(err), status)}
 	var failed *redlock.QuorumError
 	if errors.As(err, &failed) {
+		r.Owner, r.Pause = failed.Owner, milliseconds(failed.Pause)
 		for i := range failed.Nodes {
 			n := nodeReport{Node: failed.Nodes[i].Addr}
 			if cause := failed.Nodes[i].Err; cause != nil {

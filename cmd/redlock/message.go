@@ -29,6 +29,7 @@ func message(err error) string {
 	text = echoedAddress.ReplaceAllString(text, "$1 … (not shown, as it may have a password; check the quotes)")
 	switch {
 	case errors.Is(err, redlock.ErrConfig):
+		text = strings.Replace(text, "redlock: window ", "--"+flagOnce+" ", 1)
 		return optionName.ReplaceAllStringFunc(text, func(option string) string {
 			parts := optionName.FindStringSubmatch(option)
 			if flag, ok := optionFlags[parts[1]]; ok {

@@ -172,7 +172,7 @@ func TestListShowsEveryLockOnce(t *testing.T) {
 	cluster.Node(1).Stop()
 	status, _, errs = program(t.Context(), env, "list")
 	assert.Equal(t, exitNoQuorum, status)
-	assert.Contains(t, errs, "no quorum of nodes")
+	assert.Contains(t, errs, "; cannot ")
 }
 
 func TestBreakTakesALockFromItsHolderAndFromNobodyElse(t *testing.T) {
@@ -205,7 +205,7 @@ func TestBreakTakesALockFromItsHolderAndFromNobodyElse(t *testing.T) {
 	cluster.Node(1).Stop()
 	status, _, errs = program(t.Context(), env, "break", "-y", "job")
 	assert.Equal(t, exitNoQuorum, status)
-	assert.Regexp(t, `redlock: break "job": .*no quorum of nodes: .*refused`, oneOutageText(errs))
+	assert.Regexp(t, `redlock: .*refused.*; cannot break "job"`, oneOutageText(errs))
 	_, _, errs = program(t.Context(), env, "break", "-y", "--json", "job")
 	assert.Contains(t, errs, `"outcome":"no_quorum"`)
 }

@@ -27,7 +27,7 @@ func TestReadersRunTogetherAndAreShownAndBroken(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"run -n job -- true", 193, "shared by readers"},
+		{"run -n job -- true", 193, "held by readers"},
 		{"run -s job other -- true", 196, "--shared takes one name"},
 		{"run -s --fence job -- true", 196, "with --fence"},
 		{"run -s --min-hold=1s job -- true", 196, "with --min-hold"},

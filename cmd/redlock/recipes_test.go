@@ -51,9 +51,9 @@ func TestTheShellRecipesInTheDocumentsRunTheirProgramOnce(t *testing.T) {
 			script(program, "echo ran")
 			script(program+".sh", "echo ran")
 
-			busy := strings.NewReplacer("/usr/local/bin/", "./", "--wait 5s", "--wait 20s") // ten machines are one here
+			busy := strings.NewReplacer("/usr/local/bin/", "./", "--once 50s", "--once 50s --wait 20s") // ten machines are one here
 			machines := 1
-			if program == "nightly" {
+			if strings.Contains(line, "--once") {
 				machines = 10
 			}
 			var all sync.WaitGroup
@@ -83,9 +83,9 @@ func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/cron.md")
 	require.NoError(t, err)
-	scaled := strings.NewReplacer("1m", "5s", "--wait 5s", "--wait 1s --ttl 5s", "/usr/local/bin/nightly", "echo ran").Replace(string(page))
+	scaled := strings.NewReplacer("1m", "5s", "--once 50s", "--once 4s --ttl 5s", "/usr/local/bin/nightly", "echo ran").Replace(string(page))
 	guard := regexp.MustCompile(`REDLOCK_FAILOVER_GUARD=\w+`).FindString(scaled)
-	line := regexp.MustCompile(`run --wait.*`).FindString(scaled)
+	line := regexp.MustCompile(`run --once \w+ --.*`).FindString(scaled)
 	cluster := redlocktest.Start(t, 1)
 	for _, night := range []string{"the first use", "a failover"} {
 		var machines sync.WaitGroup

@@ -34,6 +34,8 @@ func newRun(after rest) *cli.Command {
 		ArgsUsage: "NAME… -- CMD [ARG…]",
 		Description: `Waits for the lock on NAME, runs CMD, and releases the lock when CMD has ended.
 The lock is renewed meanwhile. Several names are locked together, all or none.
+With --once WINDOW, one of all runs that start within WINDOW, or while CMD runs, runs CMD.
+The others print nothing and end with status 0. Use it for a job in several crontabs.
 With --permits N, up to N commands run at once: each holds one of NAME/1 to NAME/N.
 With --shared, any number of such commands run at once, but never beside one without it.
 
@@ -57,6 +59,10 @@ The exit status is that of CMD, or
    196     the command line is wrong
    197     any other failure of redlock itself`,
 		Flags: []cli.Flag{
+			&durationFlag{
+				Name: flagOnce, HideDefault: true,
+				Usage: "skip CMD if another run has started it within `WINDOW`, or is running it; the lock is kept up to 5s longer",
+			},
 			&durationFlag{Name: "ttl", Usage: "how long the lock stays if this command is killed", Value: runTTL},
 			&durationFlag{
 				Name: "wait", Config: durationConfig{bareSeconds: true}, HideDefault: true,
@@ -71,7 +77,7 @@ The exit status is that of CMD, or
 				Name: "outage-tolerance", Usage: "how long to keep trying while too few nodes reply",
 				Value: redlock.DefaultOutageTolerance,
 			},
-			&cli.BoolFlag{Name: "wait-for-guard", Usage: "wait out a pause of --failover-guard, and then start --wait or --try again"},
+			&cli.BoolFlag{Name: "wait-for-guard", Usage: "wait out a pause of --failover-guard or --restart-guard, and then start --wait or --try again"},
 			&cli.BoolFlag{Name: "fence", Usage: "give CMD a fencing token: a number larger than that of every earlier holder; all runs must use --fence"},
 			&durationFlag{Name: "min-hold", Usage: "keep the lock for at least this long, even if CMD ends earlier", HideDefault: true},
 			&durationFlag{Name: "max-hold", Usage: "hold the lock for at most this long, and stop CMD before that", HideDefault: true},
@@ -85,7 +91,7 @@ The exit status is that of CMD, or
 			&cli.StringFlag{Name: "owner", Usage: "a label of up to 128 bytes that shows who holds the lock (default: host:pid)"},
 			&cli.IntFlag{
 				Name: "conflict-exit-code", Aliases: []string{"E"}, Value: exitTaken,
-				Usage: "the exit status when others hold the lock; with 0 nothing is printed",
+				Usage: "the exit status when others hold the lock, or --once skips CMD (then the default is 0); with 0 nothing is printed",
 			},
 		},
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error {
@@ -152,7 +158,7 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	case code < 0 || code > 255:
 		return r, usage("run: --conflict-exit-code %d: want 0 to 255", code)
 	}
-	if err := r.checkShared(); err != nil {
+	if err := cmp.Or(r.checkOnce(), r.checkShared()); err != nil {
 		return r, err
 	}
 	warnOfMisreadNames(r.warnings, r.names)
@@ -206,11 +212,13 @@ func (r *runner) exit(err error) error {
 		status = exitLost
 	case unanswered(err):
 		status = exitNoQuorum
-		if failed := (*redlock.QuorumError)(nil); errors.As(err, &failed) && failed.Pause > 0 && !r.Bool("wait-for-guard") {
+		if failed := (*redlock.QuorumError)(nil); errors.As(err, &failed) && failed.Pause > 0 && !r.waitsForGuard() {
 			err = fmt.Errorf("%w; --wait-for-guard waits for the end of the pause", err)
 		}
 	case errors.Is(err, redlock.ErrTaken), errors.Is(err, context.DeadlineExceeded):
-		status = r.Int("conflict-exit-code")
+		if status = r.Int("conflict-exit-code"); r.IsSet(flagOnce) {
+			status = r.skipStatus(err)
+		}
 	}
 	return &exitError{status, err}
 }
@@ -222,12 +230,13 @@ func (r *runner) run(ctx context.Context) error {
 		return fmt.Errorf("run: %w", err)
 	}
 	defer signals.Close()
-	locker, err := r.connect(ctx)
+	waiting := r.newProgress()
+	locker, err := r.connect(ctx, waiting)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = locker.Close() }() // what it could not do ends with the TTL
-	lock, err := r.acquire(ctx, locker)
+	lock, err := r.acquire(ctx, locker, waiting)
 	if err != nil {
 		return err
 	}
@@ -238,14 +247,14 @@ func (r *runner) run(ctx context.Context) error {
 	result, err := r.attend(ctx, lock, signals)
 	kept := time.Since(acquired) + lock.Validity() // even if nobody confirms the release
 	released := lock.Release(ctx)
-	if err != nil && !result.Stopped && r.IsSet("min-hold") { // CMD was never started, so others may try at once
+	if err != nil && !result.Stopped && (r.IsSet("min-hold") || r.IsSet(flagOnce)) { // CMD was never started, so others may try at once
 		for _, name := range lock.Names() {
 			compat.Discard(locker, name, lock.Token(), r.Duration("ttl"), compat.Rules{})
 		}
 	}
 	switch {
 	case err != nil && released != nil && !errors.Is(released, redlock.ErrLost):
-		return fmt.Errorf("%w; release not confirmed", err)
+		return fmt.Errorf("%w; the release was not confirmed", err)
 	case err != nil:
 		return err
 	case errors.Is(released, redlock.ErrLost):
@@ -263,8 +272,9 @@ func (r *runner) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) connect(ctx context.Context) (*redlock.Locker, error) {
+func (r *runner) connect(ctx context.Context, observer redlock.Observer) (*redlock.Locker, error) {
 	opts := []redlock.Option{
+		redlock.WithObserver(observer),
 		redlock.WithAutoRenew(true),
 		redlock.WithTTL(r.Duration("ttl")),
 		redlock.WithOutageTolerance(r.Duration("outage-tolerance")),
@@ -273,7 +283,7 @@ func (r *runner) connect(ctx context.Context) (*redlock.Locker, error) {
 		redlock.WithMinHold(r.Duration("min-hold")),
 		redlock.WithMaxHold(r.Duration("max-hold")),
 	}
-	wait := cmp.Or(r.Duration("wait"), r.Duration("timeout"))
+	wait := r.wait()
 	if wait != 0 {
 		opts = append(opts, redlock.WithMaxWait(wait))
 	}
@@ -285,10 +295,36 @@ func (r *runner) connect(ctx context.Context) (*redlock.Locker, error) {
 	return connect(ctx, r.Command, r.log, opts...)
 }
 
+// wait returns the limit of the wait, or 0 if there is none.
+func (r *runner) wait() time.Duration { return cmp.Or(r.Duration("wait"), r.Duration("timeout")) }
+
+// triesOnce reports whether the flags ask for a single attempt.
+func (r *runner) triesOnce() bool {
+	return r.Bool("try") || (r.IsSet("wait") || r.IsSet("timeout")) && r.wait() == 0
+}
+
+func (r *runner) waitsForGuard() bool { return r.Bool("wait-for-guard") || r.IsSet(flagOnce) }
+
+func (r *runner) newProgress() *progress {
+	p := &progress{limit: r.wait(), tolerance: r.Duration("outage-tolerance"), waitsForGuard: r.waitsForGuard()}
+	if r.IsSet(flagOnce) {
+		p.limit, p.tolerance = r.onceWait(), r.onceWait()
+	}
+	if r.IsSet("permits") {
+		p.semaphore = r.names[0]
+	}
+	return p
+}
+
 // acquire gets the lock or a permit.
-func (r *runner) acquire(ctx context.Context, locker *redlock.Locker) (*redlock.Lock, error) {
+func (r *runner) acquire(ctx context.Context, locker *redlock.Locker, waiting *progress) (*redlock.Lock, error) {
+	if stderr := r.Root().ErrWriter; isTerminal(stderr) && !r.Bool(flagJSON) {
+		defer waiting.show(ctx, stderr)()
+	}
 	opts := []redlock.LockOption{redlock.WithShared(r.Bool("shared"))}
-	if r.Bool("try") || r.IsSet("timeout") && r.Duration("timeout") == 0 || r.IsSet("wait") && r.Duration("wait") == 0 {
+	if r.IsSet(flagOnce) {
+		opts = r.onceOptions()
+	} else if r.triesOnce() {
 		opts = append(opts, redlock.WithMaxWait(0))
 	}
 	if r.IsSet("permits") {

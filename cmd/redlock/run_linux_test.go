@@ -217,5 +217,5 @@ func TestACommandThatWasStoppedForTooLongIsNotContinued(t *testing.T) {
 	screen.await("ended with 195", 1)
 	assert.Equal(t, 0, p.status())
 	assert.NotContains(t, screen.shown.String(), "went on")
-	assert.Contains(t, screen.shown.String(), "lost: expired")
+	assert.Contains(t, screen.shown.String(), "renewed in time, so the lock is lost")
 }

@@ -131,10 +131,10 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run job -- /", 126, "redlock: run: "},
 		{"run --min-hold 1h job -- " + unfit, 127, "no such file"},    // another machine can try
 		{"run --try taken -- ./no-such-command", 127, "no such file"}, // which need not wait
-		{"run --try taken -- true", 193, `redlock: acquire "taken": others hold the lock`},
-		{"run --wait 5s taken -- true", 193, `redlock: acquire "taken": context deadline exceeded`},
+		{"run --try taken -- true", 193, `redlock: "taken" is held by `},
+		{"run --wait 5s taken -- true", 193, `(waited 5s`},
 		{"run --wait 5s job taken -- true", 193, `"taken"`},
-		{"run --try -E 75 taken -- true", 75, "others hold the lock"},
+		{"run --try -E 75 taken -- true", 75, "is held by"},
 		{"run --try --conflict-exit-code 0 taken -- true", 0, ""},
 		{"run -- true", 196, "run: no name to lock"},
 		{"run job true", 196, `run: no command: put "--" before it`},
@@ -151,8 +151,8 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run -E 256 job -- true", 196, "--conflict-exit-code 256: want 0 to 255"},
 		{"run redlock:x -- true", 196, "reserved"},
 		{"run --nodes localhost:1,localhost:2 job -- true", 196, "2 nodes: an even number"},
-		{"run --nodes localhost:1 --outage-tolerance 0s job -- true", 194, "no quorum of nodes"},
-		{"run --nodes localhost:1 --try job -- true", 194, "no quorum of nodes"},
+		{"run --nodes localhost:1 --outage-tolerance 0s job -- true", 194, "redlock: connection refused"},
+		{"run --nodes localhost:1 --try job -- true", 194, "redlock: connection refused"},
 		{"--nonsense run job -- true", 2, "flag provided but not defined: -nonsense"},
 	} {
 		args := strings.Fields(strings.ReplaceAll(test.args, "\t", "\x00"))
@@ -226,7 +226,7 @@ func TestALostLockStopsTheCommandAndAllThatItHasStarted(t *testing.T) {
 	assert.ElementsMatch(t, []string{"told", "told, too"}, []string{p.line(), p.line()})
 	assert.Equal(t, 195, p.status())
 	assert.Empty(t, p.rest())
-	assert.Regexp(t, `^redlock: lock "job" lost: .*; the command was stopped\n$`, p.stderr.String())
+	assert.Regexp(t, `^redlock: .*"job".*, so the lock is lost.*; the command was stopped\n$`, p.stderr.String())
 }
 
 func TestALostLockStopsTheGrandchildEvenIfTheCommandEndsAtOnce(t *testing.T) {
@@ -273,7 +273,7 @@ func TestALockThatCannotBeRenewedStopsTheCommandBeforeItEnds(t *testing.T) {
 	assert.Equal(t, "told", p.line())
 	assert.Less(t, time.Since(acquired), ttl-time.Second)
 	assert.Equal(t, 195, p.status())
-	assert.Regexp(t, `^redlock: the lock is running out: renew "job": no quorum of nodes: .*connection refused; the command was stopped; release not confirmed\n$`,
+	assert.Regexp(t, `^redlock: .*connection refused.*; cannot renew "job".*; the lock is running out; the command was stopped; the release was not confirmed\n$`,
 		oneOutageText(p.stderr.String()))
 }
 
@@ -288,7 +288,7 @@ func TestHoldsHaveBounds(t *testing.T) {
 	t.Run("from above", func(t *testing.T) {
 		status, _, stderr := output(t, cluster, "run", "--ttl", "5m", "--max-hold", "5s", "job", "--", "sleep", "1000")
 		assert.Equal(t, 195, status)
-		assert.Contains(t, stderr, "held for the maximum")
+		assert.Contains(t, stderr, "the maximum hold is nearly over")
 		requireFree(t, cluster)
 	})
 	t.Run("from below", func(t *testing.T) {
@@ -438,7 +438,7 @@ func TestRunDescribesItsFailuresInJSON(t *testing.T) {
 	var got failure
 	require.NoError(t, json.Unmarshal([]byte(stderr), &got), stderr)
 	assert.Equal(t, 193, got.Error.Status)
-	assert.Contains(t, got.Error.Message, "others hold the lock")
+	assert.Contains(t, got.Error.Message, "is held by")
 	require.Len(t, got.Error.Nodes, 3)
 	for i, n := range got.Error.Nodes {
 		assert.Equal(t, cluster.Node(i).Addr(), n.Node)

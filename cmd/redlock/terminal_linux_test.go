@@ -108,3 +108,13 @@ func TestBreakAsksOnATerminal(t *testing.T) {
 	}
 	assert.Empty(t, cluster.Holders("job"))
 }
+
+func TestRunSaysOnATerminalWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 1)
+	lock := hold(t, cluster, "job", "db1:17")
+	screen, p := onTerminal(t, cluster, `"$R" run job -- true`)
+	screen.await(`redlock: "job" is held by db1:17; waiting without a limit`, 1)
+	require.NoError(t, lock.Release(t.Context()))
+	assert.Equal(t, exitOK, p.status())
+}

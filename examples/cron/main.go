@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"log"
 	"os"
 	"os/signal"
@@ -25,7 +24,7 @@ func main() {
 func run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	// The guard is the longest TTL or minimum hold of any client.
+	// The guard is longer than every TTL, and than the window plus the wait of DoOnce.
 	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")}, redlock.WithFailoverGuard(time.Minute))
 	if err != nil {
 		return err
@@ -41,7 +40,7 @@ func schedule(ctx context.Context, locker *redlock.Locker) error {
 		return err
 	}
 	defer scheduler.Shutdown() // ends the job's context, and waits for it, ten seconds at most
-	job := gocron.NewTask(onOneReplica, locker, "report", time.Minute)
+	job := gocron.NewTask(onOneReplica, locker, "report", 50*time.Second)
 	if _, err := scheduler.NewJob(gocron.CronJob("0 3 * * *", false), job); err != nil {
 		return err
 	}
@@ -50,18 +49,16 @@ func schedule(ctx context.Context, locker *redlock.Locker) error {
 	return nil
 }
 
-// onOneReplica works, unless another replica does, or has done so within minHold. A run that fails is
-// not repeated before the next time.
+// onOneReplica works, unless another replica does, or has begun to within the window. A run that
+// fails is not repeated before the next time.
 //
-// minHold must be longer than the wait of five seconds and the difference between the clocks of the
-// replicas together. It must be shorter than the time between two runs. If each replica runs the job
-// at times of its own, as a gocron.DurationJob, let minHold be a little shorter than the interval.
+// The window must be longer than the clocks of the replicas differ, and well below the time between
+// two runs. If each replica runs the job at times of its own, as with a gocron.DurationJob, make it
+// a little more than five seconds shorter than the interval.
 //
 // A job that hangs loses its lock after 12 hours, and its context ends. Otherwise no later run would start.
-func onOneReplica(ctx context.Context, locker *redlock.Locker, name string, minHold time.Duration) {
-	err := locker.Do(ctx, name, work, redlock.WithWaitForGuard(true), // after a failover, run late rather than never
-		redlock.WithMaxWait(5*time.Second), redlock.WithMinHold(minHold), redlock.WithMaxHold(12*time.Hour))
-	if err != nil && !errors.Is(err, redlock.ErrTaken) { // taken: another replica works
+func onOneReplica(ctx context.Context, locker *redlock.Locker, name string, window time.Duration) {
+	if _, err := locker.DoOnce(ctx, name, window, work, redlock.WithMaxHold(12*time.Hour)); err != nil {
 		log.Printf("%s: %v", name, err)
 	}
 }

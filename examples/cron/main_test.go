@@ -36,7 +36,7 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 			replicas.Go(func() { assert.NoError(t, schedule(ctx, locker)) })
 		}
 		replicas.Wait()
-		onOneReplica(t.Context(), late, "report", time.Minute)
+		onOneReplica(t.Context(), late, "report", 50*time.Second)
 	})
 	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
 	require.Contains(t, output.String(), "writes the report")
@@ -55,7 +55,7 @@ func TestTheJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
 			for _, due := range []time.Duration{0, 10 * time.Minute} {
 				replicas.Go(func() {
 					time.Sleep(due + behind)
-					onOneReplica(t.Context(), locker, "report", time.Minute)
+					onOneReplica(t.Context(), locker, "report", 50*time.Second)
 				})
 			}
 		}

@@ -127,7 +127,7 @@ func TestTheScheduledJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
 	t.Parallel()
 	program := buildInvoices(t,
 		"New(nodeAddrs()", "New(nodeAddrs(), redlock.WithFailoverGuard(5*time.Second), redlock.WithTTL(5*time.Second)",
-		"5*time.Second", "time.Second", "time.Minute", "5*time.Second", "DefaultTTL + 2*time.Second", "DefaultTTL / 100")
+		"50*time.Second", "4*time.Second", "DefaultTTL + 2*time.Second", "DefaultTTL / 100")
 	node := redlocktest.Start(t, 1).Node(0)
 	for _, night := range []string{"the first use", "a failover"} {
 		var replicas sync.WaitGroup
