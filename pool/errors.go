@@ -78,7 +78,7 @@ func (p *Pool) blame(endpoint string, err error) error {
 // hintAtTLSLocked adds a hint if a server that has never replied closes a connection without TLS.
 func (p *Pool) hintAtTLSLocked(err error) error {
 	if hungUp(err) && p.config.TLS == nil && p.connects == 0 {
-		return fmt.Errorf("%w (check whether the server wants TLS)", err)
+		return fmt.Errorf("%w (check whether the server wants TLS, or is a proxy without a backend)", err)
 	}
 	return err
 }

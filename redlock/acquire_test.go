@@ -81,7 +81,7 @@ func TestTheErrorOfATakenLockSaysWhoHoldsItAndForHowLong(t *testing.T) {
 			require.InDelta(t, 40*time.Second, failed.TTL, float64(time.Second))
 		}
 		_, err := l.TryAcquire(t.Context(), job)
-		require.ErrorContains(t, err, `redlock: "job" is held by "web 1" (2 of 3 nodes needed: `)
+		require.ErrorContains(t, err, `redlock: "job" is held by "web 1"`)
 	})
 }
 

@@ -98,7 +98,7 @@ func (k *Lock) guard(ctx context.Context, fn func(ctx context.Context, lock *Loc
 		failed := k.Release(context.WithoutCancel(ctx))
 		if errors.Is(failed, ErrLost) || errors.Is(failed, ErrClosed) || early && errors.Is(failed, ErrNoQuorum) {
 			if err != nil {
-				failed = fmt.Errorf("%w; %w", err, failed)
+				failed = fmt.Errorf("%[2]w; the function returned: %[1]w", err, failed)
 			}
 			err = failed
 		}

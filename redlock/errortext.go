@@ -113,7 +113,7 @@ func (e *QuorumError) failures() string {
 	return clauses(causes...)
 }
 
-// figures returns how long the caller has waited, and the votes if there are several nodes.
+// figures returns how long the caller has waited, and the votes of several nodes if they tell more.
 func (e *QuorumError) figures() string {
 	var waited, votes string
 	if rounded := e.Waited.Round(100 * time.Millisecond); rounded > 0 {
@@ -129,7 +129,8 @@ func (e *QuorumError) figures() string {
 			counts = append(counts, strconv.Itoa(count)+" "+[...]string{done, "refused", "failed"}[i])
 		}
 	}
-	if len(e.Nodes) > 1 && counts != nil {
+	plainlyHeld := errors.Is(e.Outcome, ErrTaken) && e.Granted+e.Failed == 0
+	if len(e.Nodes) > 1 && counts != nil && !plainlyHeld {
 		votes = fmt.Sprintf("%d of %d nodes needed: %s", e.Quorum, len(e.Nodes), strings.Join(counts, ", "))
 	}
 	return clauses(waited, votes)

@@ -126,7 +126,7 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 	var m *miss
 	switch {
 	case t.config.Once:
-		k, m = l.newCandidate(t).seek(ctx)
+		k, m = l.newCandidate(t).stand(ctx)
 	case wait:
 		k, m = l.newContender(t).seek(ctx)
 	default:

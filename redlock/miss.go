@@ -73,6 +73,17 @@ func (m *miss) isOutage() bool { return m.is(ErrNoQuorum) && !m.paused() }
 // quorumReplied reports whether a quorum of nodes has granted or refused.
 func (m *miss) quorumReplied() bool { return m.Granted+m.Refused >= m.Quorum }
 
+// mayReachQuorum reports whether a quorum may have the keys of the attempt, or may get them later.
+func (m *miss) mayReachQuorum() bool {
+	possible := 0
+	for _, n := range m.Nodes {
+		if n.Vote != VoteRefused && n.Vote != VoteFailed {
+			possible++
+		}
+	}
+	return possible >= m.Quorum
+}
+
 // asOutage returns a copy that puts the failure down to nodes that hang.
 func (m *miss) asOutage() *miss {
 	c := *m

@@ -12,7 +12,7 @@ import (
 
 // DoOnce runs a scheduled job on one replica. Of all callers that come within window of the first,
 // or while the job runs, one calls fn as [Locker.Do] does, and gets true and the error of Do. The
-// others return false and no error, as soon as a quorum of nodes has shown them that caller's lock.
+// others return false and no error, once a quorum of nodes has shown them that caller's lock.
 // A caller that can neither get the lock nor see it returns false and an error, usually ErrNoQuorum.
 // So an outage never looks like a skip.
 //
@@ -47,9 +47,17 @@ func (l *Locker) DoOnce(
 // wants the lock after another holder. A refusal alone does not show that there is one: all
 // candidates may have split the votes. So a candidate gives up with ErrTaken only when it has seen
 // one token on a quorum, and takes anything else for an outage, during which it retries.
+//
+// An attempt that got no reply can leave such a token without a runner, even much later. Two
+// candidates could then each take the token of the other for a run. So one that has made such an
+// attempt skips the job only for a token that stays for a whole wait. By then the owner of that
+// token has run the job or reported an error, and cannot have seen ours.
 type candidate struct {
 	search
-	tokens []string // of its failed attempts, whose keys may not have been cleaned up yet
+	doubtful []string // the tokens of its failed attempts that a quorum may have, or get later
+
+	rival      string        // the latest token of another caller that a look has found on a quorum
+	rivalSince time.Duration // when a look first found it
 }
 
 func (l *Locker) newCandidate(t *target) *candidate {
@@ -58,13 +66,30 @@ func (l *Locker) newCandidate(t *target) *candidate {
 	return c
 }
 
+// stand gets the lock, or finds out whether another caller has it.
+func (c *candidate) stand(ctx context.Context) (*Lock, *miss) {
+	k, m := c.seek(ctx)
+	if k != nil || c.sawTaken || c.rival == "" || m.abort != nil {
+		return k, m
+	}
+	l := c.locker
+	l.await(ctx, nil, time.After(c.rivalSince+c.config.MaxWait-l.now()))
+	if seen := l.look(ctx, c.keys[0]); seen.onQuorum.Value == c.rival && !c.isOver(ctx) {
+		return nil, l.nothingSent("acquire", c.names).with(seen)
+	}
+	if c.isOver(ctx) {
+		return nil, c.interrupted(ctx, m)
+	}
+	return nil, m
+}
+
 func (c *candidate) try(ctx context.Context) (*Lock, *miss) {
 	k, m := c.locker.attemptWithToken(ctx, c.target)
 	if m == nil {
 		return k, nil
 	}
-	if k != nil {
-		c.tokens = append(c.tokens, k.Token())
+	if k != nil && m.mayReachQuorum() {
+		c.doubtful = append(c.doubtful, k.Token())
 	}
 	if errors.Is(m.Ended, context.DeadlineExceeded) {
 		m.Outcome = ErrNoQuorum
@@ -74,18 +99,24 @@ func (c *candidate) try(ctx context.Context) (*Lock, *miss) {
 	}
 	seen := c.locker.look(ctx, c.keys[0])
 	switch key := seen.onQuorum; {
-	case key.Held && key.TTL == scripts.Forever:
-		return nil, m.undecided("a key that never expires has this name; delete it, or use another name")
-	case key.Held && scripts.IsShared(key.Value):
-		return nil, m.undecided("readers hold this name; use another name for the job")
-	case key.Held && slices.Contains(c.tokens, key.Value):
-		return nil, m.undecided("the keys of an attempt that got no reply could not be deleted")
 	case !key.Held && m.is(ErrTaken):
-		return nil, m.undecided("others have some of the votes, and no quorum shows whether one of them has the lock")
+		return nil, m.undecided("some nodes have the key, but too few to tell whether the job runs elsewhere")
+	case !key.Held:
+		return nil, m.with(seen)
+	case key.TTL == scripts.Forever:
+		return nil, m.undecided("a key that never expires has this name; delete it, or use another name")
+	case scripts.IsShared(key.Value):
+		return nil, m.undecided("readers hold this name; use another name for the job")
+	case slices.Contains(c.doubtful, key.Value):
+		return nil, m.undecided("the keys of an attempt that got no reply could not be deleted")
+	case c.doubtful != nil:
+		if key.Value != c.rival {
+			c.rival, c.rivalSince = key.Value, c.locker.now()
+		}
+		return nil, m.undecided("the nodes did not reply at first, and it is not certain that the job runs elsewhere")
 	}
-	m = m.with(seen)
-	c.sawTaken = m.is(ErrTaken)
-	return nil, m
+	c.sawTaken = true
+	return nil, m.with(seen)
 }
 
 func (c *candidate) isLast(attempt int, _ *miss) bool {

@@ -159,7 +159,7 @@ func TestDoOnceReportsAnErrorUnlessItHasSeenTheRunner(t *testing.T) {
 	for want, prepare := range map[string]func(*testing.T, *redlocktest.Cluster){
 		"refused":  func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Stop) },
 		"no reply": func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Hang) },
-		"no quorum shows": func(_ *testing.T, c *redlocktest.Cluster) {
+		"too few to tell": func(_ *testing.T, c *redlocktest.Cluster) {
 			c.Node(0).Stop()
 			c.Node(1).Set(job, "stray", time.Hour)
 		},
@@ -187,21 +187,39 @@ func TestDoOnceReportsAnErrorUnlessItHasSeenTheRunner(t *testing.T) {
 	}
 }
 
-func TestDoOnceDoesNotTakeItsOwnKeyForARun(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 1)
-		tap := newWiretap(c)
-		l := newLocker(t, c, redlock.WithDialer(tap.Dial))
-		// The first attempt fails, and its key arrives after the cleanup.
-		c.Node(0).SetError("BUSY")
-		time.AfterFunc(time.Millisecond, func() {
-			tokens := tap.Tokens()
-			c.Node(0).Set(job, tokens[len(tokens)-1], window)
-			c.Node(0).SetError("")
+// The first attempt of the caller gets no reply. Its key may then come and go at any time, as may
+// that of a rival who fares likewise, and who would skip the job for the caller's key.
+func TestDoOnceDoesNotTakeTheKeyOfAnUnansweredAttemptForARun(t *testing.T) {
+	for name, test := range map[string]struct {
+		own   bool
+		lasts time.Duration
+		want  func(ran bool, err error) bool
+	}{
+		"its own":                   {true, window, func(ran bool, err error) bool { return !ran && err != nil }},
+		"a rival's that is deleted": {false, windowWait / 2, func(ran bool, err error) bool { return ran && err == nil }},
+		"or is deleted too late":    {false, windowWait, func(ran bool, err error) bool { return !ran && err != nil }},
+		"that of a runner":          {false, window, func(ran bool, err error) bool { return !ran && err == nil }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				tap := newWiretap(c)
+				l := newLocker(t, c, redlock.WithDialer(tap.Dial))
+				c.Node(0).Hang()
+				time.AfterFunc(redlock.DefaultNodeTimeout+time.Millisecond, func() {
+					c.Node(0).Resume()
+					time.Sleep(time.Millisecond) // The cleanup comes first.
+					token := "a rival's"
+					if tokens := tap.Tokens(); test.own {
+						token = tokens[len(tokens)-1]
+					}
+					c.Node(0).Set(job, token, test.lasts)
+				})
+				ran, err := new(cronJob).once(t, l)
+				require.True(t, test.want(ran, err), "ran: %t, error: %v", ran, err)
+			})
 		})
-		ran, err := new(cronJob).once(t, l)
-		require.True(t, ran || err != nil, "nobody has run the job, and nobody is told")
-	})
+	}
 }
 
 func TestDoOnceDoesNotTakeTheCauseOfItsContextForASkip(t *testing.T) {
@@ -364,5 +382,17 @@ func TestThePauseOfTheRestartGuardIsAnOutageUnlessTheCallerWaitsForIt(t *testing
 		require.InDelta(t, 20*time.Second, requireQuorumError(t, err).Pause, float64(time.Millisecond))
 		_, err = l.Acquire(t.Context(), job, redlock.WithWaitForGuard(true))
 		require.NoError(t, err)
+	})
+}
+
+func TestAShortWindowOutlastsAPauseThatBeginsAgain(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := guardedLocker(t, c)
+		time.AfterFunc(guardPause/2, c.Node(0).Stop)
+		time.AfterFunc(guardPause/2+500*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
+		ran, err := l.DoOnce(t.Context(), job, 2*time.Second, new(cronJob).work)
+		require.NoError(t, err)
+		require.True(t, ran)
 	})
 }

@@ -189,10 +189,11 @@ func (s *search) awaitPause(ctx context.Context, m *miss) {
 }
 
 // pauseRetry is how often a waiter retries during a pause. Failed nodes may return before it ends.
-// A rival may then run the job, and its minimum hold must not fit between two attempts.
+// A rival may then run the job, and its minimum hold must not fit between two attempts, even if
+// a few of them fail.
 func (s *search) pauseRetry() time.Duration {
 	if late := s.config.Lateness(); late > 0 {
-		return min(time.Second, max(late/2, DefaultMinRetryDelay))
+		return min(time.Second, max(late/8, DefaultMinRetryDelay))
 	}
 	return time.Second
 }

@@ -23,9 +23,10 @@
 // # Choosing the minimum hold
 //
 // Replicas never start a job at quite the same time. So a Locker keeps the lock for the minimum
-// hold after a run began, even if the run is over. Meanwhile the other replicas try to get it for
-// half the minimum hold, and for two seconds at most, because simultaneous single attempts can
-// split the votes and leave the job to nobody. Choose a minimum hold that is
+// hold after a run began, even if the run is over. Another replica skips the run when it sees that
+// lock on a quorum of nodes. After split votes or in an outage, it retries for half the minimum hold,
+// and for two seconds at most. After a longer run, the lock is kept for as long as that wait. Choose
+// a minimum hold that is
 //
 //   - longer than that wait plus the largest difference between the replicas' start times. This
 //     includes their clocks, and the queue of gocron.WithLimitConcurrentJobs, where waiting for a
@@ -39,7 +40,7 @@
 //
 // # Skipped runs
 //
-// gocron skips a run after any error, and logs nothing. If another replica has the lock or leads,
+// gocron skips a run after any error, and logs nothing. If a quorum shows another replica's lock,
 // the error is [redlock.ErrTaken]. Any other error, usually [redlock.ErrNoQuorum], means that
 // perhaps no replica runs the job, and this package logs it at level Error (see [WithLogger]).
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not

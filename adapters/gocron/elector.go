@@ -93,10 +93,7 @@ func (e *Elector) campaign(ctx context.Context) {
 			return
 		}
 		e.set(nil, err)
-		if errors.Is(err, redlock.ErrTaken) {
-			continue // The election has taken the whole wait.
-		}
-		select { // A permanent failure returns at once, and must not make this a busy loop.
+		select {
 		case <-time.After(s.wait()):
 		case <-ctx.Done():
 			return
@@ -112,7 +109,7 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 		e.settings.logger.Error("leadership lost: running jobs go on, and another replica may start them too", "name", e.name, "reason", err)
 		return nil // Do reports the loss.
 	}
-	// redlock.WithMinHold counts from the election, but this hold must count from the last run.
+	// The hold of the lock counts from the election, but this hold must count from the last run.
 	lastRun := e.set(nil, redlock.ErrClosed)
 	select {
 	case <-time.After(time.Until(lastRun.Add(e.settings.minHold))):

@@ -22,7 +22,7 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a Locker for gocron.WithDistributedLocker or gocron.WithDistributedJobLocker.
-// After a run, the job stays locked until minHold after its start (see [redlock.WithMinHold]).
+// After a run, the job stays locked until minHold after its start, and for one more wait at least.
 // minHold must be at least 500 ms. The package comment says how to choose it.
 //
 // NewLocker does not connect. It returns [redlock.ErrConfig] if an argument makes no sense.

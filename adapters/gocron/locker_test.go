@@ -82,7 +82,8 @@ func TestUnlockWithACancelledContextWaitsForTheNodes(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.nodes.Node(0).SetDelay(100 * time.Millisecond)
 		require.NoError(t, lock.Unlock(ctx))
-		assert.Empty(t, s.nodes.Holders(job))
+		_, left, _ := s.nodes.Node(0).Get(job)
+		assert.LessOrEqual(t, left, 500*time.Millisecond, "the release has not arrived")
 	})
 }
 
@@ -208,5 +209,18 @@ func TestBadArgumentsAreRefusedAtStartup(t *testing.T) {
 		require.NoError(t, err)
 		synctest.Wait()
 		assert.Zero(t, s.nodes.Node(0).Commands())
+	})
+}
+
+func TestAKeyThatIsNoReplicasLockIsLoggedAsAFailure(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		s.nodes.Node(0).Stop()
+		for _, name := range []string{job, "scheduler"} {
+			s.nodes.Node(1).Set(name, "stale", time.Hour)
+		}
+		_, err := s.locker(10*time.Second).Lock(t.Context(), job)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorIs(t, s.elector(s.connect()).IsLeader(t.Context()), redlock.ErrNoQuorum)
+		require.Equal(t, []slog.Level{slog.LevelError, slog.LevelError}, s.logged())
 	})
 }

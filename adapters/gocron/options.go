@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -28,8 +29,9 @@ func WithLogger(logger *slog.Logger) Option {
 }
 
 // WithLockOptions adds options for the locks, such as [redlock.WithTTL] or [redlock.WithMaxHold].
-// WithMinHold, WithMaxWait, WithMaxAttempts and WithAutoRenew have no effect, because this package
-// sets them. Nor has WithWaitForGuard on an [Elector].
+// WithMinHold, WithMaxWait, WithMaxAttempts, WithOutageTolerance and WithAutoRenew have no effect,
+// because this package sets them. Nor has WithWaitForGuard on an [Elector]. A TTL below the minimum
+// hold is raised to it, so that a crash does not end the hold.
 func WithLockOptions(opts ...redlock.LockOption) Option {
 	return func(s *settings) { s.lockOptions = append(s.lockOptions, opts...) }
 }
@@ -60,9 +62,9 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
 	}
 	// Several retries must fit into the wait, which can be as short as the default retry delay.
-	defaults := []redlock.LockOption{redlock.WithWaitForGuard(true), redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}
-	s.lockOptions = slices.Concat(defaults, s.lockOptions, []redlock.LockOption{
-		redlock.WithMinHold(minHold), redlock.WithMaxWait(s.wait()), redlock.WithMaxAttempts(0), redlock.WithAutoRenew(true),
+	first, last := compat.Once(minHold - s.wait())
+	s.lockOptions = slices.Concat([]redlock.LockOption{first, redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}, s.lockOptions, []redlock.LockOption{
+		redlock.WithMinHold(0), redlock.WithMaxWait(s.wait()), redlock.WithMaxAttempts(0), redlock.WithAutoRenew(true), last,
 	})
 
 	// With a context that has ended, Acquire checks its arguments and sends nothing. So a mistake

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -68,7 +69,7 @@ func statusText(s *admin.Status) string {
 		fmt.Fprintf(&t, " by %s on %d of %s; TTL: %s", holderText(s), s.HeldOn(),
 			plural(len(s.Nodes), "node"), ttlText(s.TTL))
 	case admin.StateUnknown:
-		fmt.Fprintf(&t, ": too few of %s could say who holds it, %d are needed", plural(len(s.Nodes), "node"), s.Quorum)
+		fmt.Fprintf(&t, ": too few nodes could say who holds it (%d of %d needed)", s.Quorum, len(s.Nodes))
 	default: // the nodes say the rest
 	}
 	t.WriteByte('\n')
@@ -88,7 +89,7 @@ func statusText(s *admin.Status) string {
 		fmt.Fprintf(&t, "  %-*s  ", width, n.Addr)
 		switch {
 		case n.Err != nil:
-			t.WriteString(harmless(n.Err.Error()))
+			t.WriteString(harmless(errtext.Plain(n.Err, n.Addr)))
 		case n.ReaderCount > 0:
 			fmt.Fprintf(&t, "%-8s %s", ttlText(n.TTL), plural(n.ReaderCount, "reader"))
 		case n.Held:

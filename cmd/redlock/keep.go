@@ -16,7 +16,7 @@ var errRunningOut = errors.New("the lock is running out")
 
 // Why it does, when no renewal has failed.
 var (
-	errMaximum    = errors.New("the maximum hold is nearly over")
+	errMaximum    = errors.New("the maximum hold is nearly over (--max-hold)")
 	errNotRenewed = errors.New("no renewal was made in time") // this process was paused
 )
 

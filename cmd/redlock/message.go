@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/tls"
 	"errors"
+	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ var (
 func message(err error) string {
 	text := singleDash.ReplaceAllString(err.Error(), "for flag --$1")
 	text = echoedAddress.ReplaceAllString(text, "$1 … (not shown, as it may have a password; check the quotes)")
+	var alert *net.OpError
 	switch {
 	case errors.Is(err, redlock.ErrConfig):
 		text = strings.Replace(text, "redlock: window ", "--"+flagOnce+" ", 1)
@@ -39,6 +41,8 @@ func message(err error) string {
 		})
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return text + "; see --tls-ca, --tls-server-name and --tls-insecure"
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		return text + "; if the server wants a client certificate, see --tls-cert and --tls-key"
 	}
 	return text
 }

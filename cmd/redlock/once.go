@@ -31,10 +31,11 @@ func (r *runner) checkOnce() error {
 // onceOptions returns the options that [redlock.Locker.DoOnce] gives its lock.
 func (r *runner) onceOptions() []redlock.LockOption {
 	first, last := config.Once(r.Duration(flagOnce))
+	opts := []redlock.LockOption{first, redlock.WithWaitForGuard(r.waitsForGuard())}
 	if wait := r.wait(); wait != 0 {
-		return []redlock.LockOption{first, redlock.WithMaxWait(wait), last}
+		opts = append(opts, redlock.WithMaxWait(wait))
 	}
-	return []redlock.LockOption{first, last}
+	return append(opts, last)
 }
 
 // onceWait returns for how long --once retries.

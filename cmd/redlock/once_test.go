@@ -33,7 +33,7 @@ func TestOnlyASkipOfRunOnceEndsWithStatusZero(t *testing.T) {
 		{"--once 1s -E 0 stuck -- echo ran", 194, `cannot acquire "stuck"`},
 		{"--once 1s -E 0 --nodes localhost:1 job -- echo ran", 194, "connection refused"},
 		{"--once 0s job -- true", 196, "--once 0s: less than 1s"},
-		{"--once 1m --failover-guard 1m job -- true", 196, "--once 1m0s: the lock is kept for 1m5s, which is longer than --failover-guard 1m0s"},
+		{"--once 1m --failover-guard 1m job -- true", 196, "--once 1m0s: with a wait of 5s the lock is kept for 1m5s, which is longer than --failover-guard 1m0s"},
 		{"--once 1m a b -- true", 196, "one name"},
 		{"--once 1m -n job -- true", 196, "--try"},
 		{"--once 1m -s job -- true", 196, "--shared"},

@@ -76,7 +76,7 @@ func TestInspectTellsWhoHoldsALockAndItsStatusWhetherAnybodyDoes(t *testing.T) {
 	cluster.Node(1).Stop()
 	status, out, _ = program(t.Context(), env, "inspect", "job")
 	assert.Equal(t, exitNoQuorum, status)
-	assert.Regexp(t, `^job: unknown: too few of 3 nodes could say who holds it, 2 are needed\n`, out)
+	assert.Regexp(t, `^job: unknown: too few nodes could say who holds it \(2 of 3 needed\)\n`, out)
 	assert.Contains(t, out, "connection refused")
 }
 

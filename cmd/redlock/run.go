@@ -290,6 +290,9 @@ func (r *runner) connect(ctx context.Context, observer redlock.Observer) (*redlo
 	if r.IsSet("owner") {
 		opts = append(opts, redlock.WithOwner(r.String("owner")))
 	}
+	if r.IsSet(flagOnce) {
+		wait = r.onceWait() // A start that is delayed beyond the window would repeat the job.
+	}
 	ctx, cancel := limitReading(ctx, wait)
 	defer cancel()
 	return connect(ctx, r.Command, r.log, opts...)
@@ -303,7 +306,9 @@ func (r *runner) triesOnce() bool {
 	return r.Bool("try") || (r.IsSet("wait") || r.IsSet("timeout")) && r.wait() == 0
 }
 
-func (r *runner) waitsForGuard() bool { return r.Bool("wait-for-guard") || r.IsSet(flagOnce) }
+func (r *runner) waitsForGuard() bool {
+	return r.Bool("wait-for-guard") || r.IsSet(flagOnce) && !r.IsSet("wait-for-guard")
+}
 
 func (r *runner) newProgress() *progress {
 	p := &progress{limit: r.wait(), tolerance: r.Duration("outage-tolerance"), waitsForGuard: r.waitsForGuard()}

@@ -21,6 +21,10 @@ func WithRules(r Rules) redlock.LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.Compat = r })
 }
 
+// Once returns the options with which Acquire and Do treat a lock as [redlock.Locker.DoOnce] does.
+// They fail with ErrTaken only if another caller has the lock. Other options go between the two.
+func Once(window time.Duration) (first, last redlock.LockOption) { return config.Once(window) }
+
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.
 func WithEvenNodes() redlock.Option {
 	return config.Func(func(c *config.Locker) { c.EvenNodes = true })

@@ -13,9 +13,6 @@ const (
 	maxOnceWait = 5 * time.Second
 )
 
-// minWindow is less than the starts of replicas differ by in any case.
-const minWindow = time.Second
-
 // Once returns the two options that make a lock that of redlock.Locker.DoOnce. The caller's own
 // options go between them: they replace what the first derives, and the last one follows from them.
 // An attempt to acquire such a lock fails with ErrTaken only if another caller runs or has run the job.
@@ -60,12 +57,12 @@ func (c *Lock) Lateness() time.Duration { return c.Hold() - c.MaxWait }
 func (c *Lock) validateWindow() error {
 	switch {
 	case !c.Once:
-	case c.Window < minWindow:
-		return Errorf("window %v: less than %v; make it longer than the starts of the replicas differ", c.Window, minWindow)
 	case c.MaxWait <= 0 || c.MaxWait > clock.Longest:
 		return Errorf("WithMaxWait(%v): a job that runs once needs time to retry, and a limit; leave it out", c.MaxWait)
+	case c.Window < min(c.MaxWait, minOnceWait):
+		return Errorf("window %v: less than %v; make it longer than the starts of the replicas differ", c.Window, min(c.MaxWait, minOnceWait))
 	case c.Window > clock.Longest-c.MaxWait:
-		return Errorf("window %v: more than %v", c.Window, clock.Longest-c.MaxWait)
+		return Errorf("window %v: with the wait, that is more than 366 days", c.Window)
 	case c.MinHold != 0:
 		return Errorf("WithMinHold(%v): the window already sets how long the lock is kept; leave it out", c.MinHold)
 	}

@@ -108,13 +108,16 @@ func (c *Locker) CheckGuards(lock *Lock) error {
 		option string
 		length time.Duration
 	}{{"WithRestartGuard", c.Node.RestartGuard}, {"WithFailoverGuard", c.Node.FailoverGuard}} {
-		switch least := max(lock.TTL, lock.MinHold); {
+		const remedy = "or lengthen the guard in every client"
+		switch {
 		case guard.length == 0:
 		case lock.Once && guard.length < lock.Hold():
-			return Errorf("window %v: the lock is kept for %v, which is longer than %s(%v); shorten the window, or lengthen the guard in every client",
-				lock.Window, lock.Hold(), guard.option, guard.length)
-		case guard.length < least:
-			return Errorf("%s(%v): shorter than WithTTL or WithMinHold of a lock, %v", guard.option, guard.length, least)
+			return Errorf("window %v: with a wait of %v the lock is kept for %v, which is longer than %s(%v); shorten the window or WithMaxWait, %s",
+				lock.Window, lock.MaxWait, lock.Hold(), guard.option, guard.length, remedy)
+		case guard.length < lock.MinHold:
+			return Errorf("%s(%v): shorter than the lock's WithMinHold(%v); shorten that, %s", guard.option, guard.length, lock.MinHold, remedy)
+		case guard.length < lock.TTL:
+			return Errorf("%s(%v): shorter than the lock's WithTTL(%v); shorten that, %s", guard.option, guard.length, lock.TTL, remedy)
 		}
 	}
 	return nil

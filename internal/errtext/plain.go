@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
@@ -24,17 +25,21 @@ var meanings = map[refusal.Kind]string{
 	refusal.ClusterDown: "the cluster is down",
 }
 
+// scriptPosition is what Redis 7 appends to an error that a script has met.
+var scriptPosition = regexp.MustCompile(` script: [0-9a-f]{40}, on @user_script:\d+\.`)
+
 // Plain returns the text of a node's error, so that it begins with the cause. It leaves out the
 // address of the node, which the caller adds, but no other address.
 func Plain(err error, node string) string {
-	text := err.Error()
+	text := scriptPosition.ReplaceAllString(strings.TrimPrefix(err.Error(), node+": "), "")
 	var reply redis.Error
 	var network *net.OpError
 	switch kind := refusal.Of(err); {
 	case errors.As(err, &reply):
 		// Any other text before the reply explains it already.
-		if meanings[kind] != "" && (strings.HasPrefix(text, string(reply)) || kind == refusal.LoggedOut) {
-			return meanings[kind] + ": " + text
+		bare := strings.HasPrefix(err.Error(), string(reply))
+		if meaning := meanings[kind]; !strings.Contains(text, meaning) && (bare || kind == refusal.LoggedOut) {
+			return meaning + ": " + text
 		}
 	case errors.As(err, &network) && network.Err != nil && network.Op != "remote error":
 		before, after, found := strings.Cut(text, network.Error())
@@ -52,5 +57,5 @@ func Plain(err error, node string) string {
 	case errors.Is(err, io.EOF):
 		return strings.Replace(text, io.EOF.Error(), "the server closed the connection", 1)
 	}
-	return text
+	return strings.Replace(text, "TLS: tls: ", "TLS: ", 1)
 }

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/guide"
@@ -130,6 +132,22 @@ func (n *cluster) owner(slot int) *member {
 func (n *cluster) troubledLocked(endpoint string) bool {
 	m := n.members[endpoint]
 	return m != nil && (m.doubtful || !m.usable())
+}
+
+// withRefusal adds to the failure of one server that another refuses us for good, while no server has
+// sent a map. Otherwise a listed server that is down would hide a wrong password.
+func (n *cluster) withRefusal(err error) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.masters != nil || pool.Permanent(err) {
+		return err
+	}
+	for _, endpoint := range slices.Sorted(maps.Keys(n.members)) {
+		if cause := n.members[endpoint].Stat().Cause; pool.Permanent(cause) {
+			return refusal.Transient(errtext.Join([]error{cause, err})) // The server that is down may accept us.
+		}
+	}
+	return err
 }
 
 func (n *cluster) Servers() []*pool.Pool {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/port"
@@ -43,6 +44,15 @@ func TestAClusterIsOneNode(t *testing.T) {
 			require.NoError(t, err)
 			require.Greater(t, next.FencingToken(), k.FencingToken())
 		}
+	})
+
+	t.Run("a member that is down does not hide a wrong password", func(t *testing.T) {
+		l := on("redis+cluster://nobody:wrong@127.0.0.1:1," + c.Addrs()[0])
+		require.EventuallyWithT(t, func(collect *assert.CollectT) {
+			_, err := l.TryAcquire(t.Context(), "job")
+			assert.ErrorContains(collect, err, "wrong or missing password")
+			assert.ErrorContains(collect, err, "connection refused")
+		}, time.Minute, 10*time.Millisecond)
 	})
 
 	t.Run("its members have one vote together", func(t *testing.T) {

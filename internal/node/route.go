@@ -103,7 +103,7 @@ func (r *route) sendLocked(c *routed, call pool.Call) error {
 	r.node.confirm(r.at, call.Began)
 	if err := r.at.Enqueue(call); err != nil {
 		r.node.requestRefresh()
-		return err
+		return r.node.withRefusal(err)
 	}
 	r.inFlight++
 	return nil
@@ -150,6 +150,7 @@ func (c *routed) planRetry(result *pool.Result) bool {
 			return false
 		}
 		n.requestRefresh()
+		result.Err = n.withRefusal(result.Err)
 		c.failure, c.backoff = *result, 0
 		return result.Sent == pool.Never && c.retries <= maxRetries && n.owner(slot) != c.server
 	}
