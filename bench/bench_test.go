@@ -15,10 +15,10 @@ import (
 func TestTheReportIsWellFormed(t *testing.T) {
 	row := &row{key: "pair-1", title: "1 goroutine"}
 	rep := &report{outcomes: []*outcome{{row, []*result{
-		{subject: nameOurs, perOp: []time.Duration{2, 1, 3}, ops: 3, allocs: 7},
+		{subject: nameOurs, perOp: []time.Duration{2, 1, 3}, ops: 3},
 		{subject: nameRedsync, perOp: []time.Duration{8, 4, 3}, ops: 3, failures: 1},
 	}}}}
-	assert.Contains(t, rep.markdown(), "| | go-redlock | redsync |\n|---|--:|--:|\n| 1 goroutine | 0.0 µs | 4.00× (1 of 4 failed) |\n")
+	assert.Contains(t, rep.markdown(), "| | go-redlock | redsync, redigo |\n|---|--:|--:|\n| 1 goroutine | 0.0 µs | **4.00×** (1 of 4 failed) |\n")
 }
 
 // TestAHandOffIsMeasured keeps the scenes from rotting: nothing but the command plays them otherwise.

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
-	"github.com/redis/rueidis"
-	"github.com/redis/rueidis/rueidislock"
 
 	"github.com/redquorum/go-redlock/internal/info"
 )
@@ -39,8 +37,8 @@ func contests(ctx context.Context, n *nodes, quick bool, progress logf) (table, 
 		for _, s := range []peer{
 			{nameOurs, func() (locks, error) { return openOurs(five) }},
 			{nameRedsync, openedRedigo(five)},
-			{nameBSM, func() (locks, error) { return openBSM(five[0], 1), nil }},
-			{nameRueidis, func() (locks, error) { return openRueidis(five[0]) }},
+			{nameBSM, openedBSM(five[0], 1)},
+			{nameRueidislock, openedRueidislock(five[0])},
 		} {
 			c, err := compete(ctx, s.open, clients, d, five)
 			if err != nil {
@@ -129,37 +127,4 @@ func executed(addrs []string) (sum int, err error) {
 		sum += int(processed)
 	}
 	return sum, nil
-}
-
-type rueidisLocks struct{ locker rueidislock.Locker }
-
-func openRueidis(addr string) (locks, error) {
-	l, err := rueidislock.NewLocker(rueidislock.LockerOption{
-		ClientOption: rueidis.ClientOption{InitAddress: []string{addr}}, KeyMajority: 1, KeyValidity: lockTTL, TryNextAfter: nodeTimeout, NoLoopTracking: true,
-	})
-	return rueidisLocks{l}, err
-}
-
-type rueidisLock struct{ cancel context.CancelFunc }
-
-func (rueidisLock) renew(context.Context) error { return errors.ErrUnsupported } // it renews by itself
-
-func (k rueidisLock) release(context.Context) error {
-	k.cancel()
-	return nil
-}
-
-func (r rueidisLocks) try(ctx context.Context, name string) (held, error) {
-	_, cancel, err := r.locker.TryWithContext(ctx, name)
-	return rueidisLock{cancel}, err
-}
-
-func (r rueidisLocks) wait(ctx context.Context, name string) (held, error) {
-	_, cancel, err := r.locker.WithContext(ctx, name)
-	return rueidisLock{cancel}, err
-}
-
-func (r rueidisLocks) close() error {
-	r.locker.Close()
-	return nil
 }

@@ -5,6 +5,7 @@
 //	go run .                        the whole comparison, some minutes
 //	go run . -quick                 the same, briefly; the figures are only good to see that it works
 //	go run . -rows 'pair|hung'      some rows
+//	go run . -rows '^one-'          1 and 64 goroutines on one node, in about 15 seconds
 //	go run . -list                  what rows there are
 //	go run . -docs ../docs          keep a whole run in benchmarks.md there
 //
@@ -62,7 +63,7 @@ func run(ctx context.Context) (err error) {
 		fmt.Fprintf(os.Stderr, "[%3.0f s] "+format+"\n", append([]any{time.Since(began).Seconds()}, args...)...)
 	}
 	if *list {
-		n := &nodes{healthy: make([]string, 5), sick: &cluster{addrs: make([]string, 5)}}
+		n := placeholders()
 		for _, r := range pairRows(n, true) {
 			fmt.Printf("%-16s %s\n", r.key, r.title)
 		}
@@ -199,7 +200,7 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, dep := range info.Deps {
 			for _, known := range []string{"redsync", "redislock", "redigo", "go-redis/v9", "rueidis", "etcd/client/v3"} {
-				if strings.Contains(dep.Path, known) {
+				if strings.Contains(dep.Path, known) && !strings.HasSuffix(dep.Path, "rueidiscompat") {
 					versions = append(versions, dep.Path+" "+dep.Version)
 				}
 			}
@@ -217,12 +218,15 @@ func heading(node, load string, began time.Time, quick bool) []string {
 			load, loadAverage()),
 		"- " + strings.Join(versions, ", "), "",
 		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
-		"are five nodes without persistence or network latency. redislock and rueidislock always use one node.", "",
+		"are five nodes without persistence or network latency.", "",
 		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
-		"Each pair makes one attempt on a new name. The subjects take turns in rounds of 250 ms, and times and ratios are medians over these.",
-		"**A ratio above 1 is slower** than the time in its row. Ratios vary by some percent between runs.", "",
-		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections. All else is default.",
+		fmt.Sprintf("Each pair makes one attempt on a new name. The subjects take turns in rounds of %s to %s, and times and ratios are medians",
+			oneNodeRound, usualRound),
+		"over these. A ratio above 1 is slower than the time in its row, and **the fastest peer in each row is bold**. Ratios vary by some",
+		"percent between runs.", "",
+		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections.",
 			nodeTimeout, lockTTL, idleConns),
+		aboutRueidis, "All else is default.",
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 )
@@ -67,18 +68,25 @@ type report struct {
 type topic int
 
 const (
-	topicPeers topic = iota
+	topicOneNode topic = iota
+	topicQuorum
+	topicCluster
 	topicHung
 	topicOptions
 )
 
 const (
-	aboutPeers = `The *floor* sends our scripts without the library, reuses its names, and wakes no waiters. One loop writes the
+	aboutOneNode = `The *floor* sends our scripts without the library, reuses its names, and wakes no waiters. One loop writes the
 commands of all goroutines to one connection for each node; with one node, it also reads the replies. A node that is *away* is
 behind a proxy that adds that time to each round trip. [Where the time goes](design.md#where-the-time-goes) explains the gaps.`
-	aboutHung    = "A hung node accepts connections and never replies."
+	aboutQuorum = `Of the peers, only redsync locks on several nodes. With *fail-fast* it returns as soon as a quorum has replied, as
+go-redlock does. Its go-redis driver does not pipeline either, so the redigo driver stands for both.`
+	aboutCluster = "The names are spread over all shards, and each lock is on one of them."
+	aboutHung    = `A hung node accepts connections and never replies. rueidis has no first pair, because it connects when its client is
+created, and reports an error if the node hangs.`
 	aboutOptions = "Each row is compared with ordinary locks on the same nodes; the ten names are compared with one TryAcquireAll."
-	aboutWaiting = `Processes are separate clients in one process. redsync has its default delays, but no limit on tries.`
+	aboutWaiting = `Processes are separate clients in one process. redsync has its default delays, but no limit on tries. Those delays
+decide its waiting, whatever the driver; here it uses redigo, and go-redis on a Redis Cluster.`
 )
 
 func (r *result) failed() string {
@@ -86,6 +94,27 @@ func (r *result) failed() string {
 		return ""
 	}
 	return fmt.Sprintf(" (%d of %d failed)", r.failures, r.failures+r.ops)
+}
+
+// fastestPeer returns the peer with the lowest ratio, or nil. It passes over those without a
+// single success, whose time is not that of a pair.
+func (o *outcome) fastestPeer() (fastest *result) {
+	for _, res := range o.results[1:] {
+		if o.row.topic == topicOptions || res.subject == nameFloor || res.subject == nameHealthy || res.ops == 0 {
+			continue
+		}
+		if fastest == nil || res.over(o.base()) < fastest.over(o.base()) {
+			fastest = res
+		}
+	}
+	return fastest
+}
+
+func boldIf(bold bool, text string) string {
+	if bold {
+		return "**" + text + "**"
+	}
+	return text
 }
 
 func (o *outcome) addTo(t *table) {
@@ -99,23 +128,31 @@ func (o *outcome) addTo(t *table) {
 			row, first, column = title+": "+res.subject, "compared with", "ratio"
 		}
 		t.set(row, first, "%s%s", show(base.median()), base.failed())
-		t.set(row, column, "%s%s", ratio(res.over(base)), res.failed())
+		t.set(row, column, "%s%s", boldIf(res == o.fastestPeer(), ratio(res.over(base))), res.failed())
 	}
 }
 
 func (r *report) markdown() string {
 	tables := []table{
-		topicPeers:   {title: "Acquire and release", about: aboutPeers},
+		topicOneNode: {title: "Acquire and release on one node", about: aboutOneNode},
+		topicQuorum:  {title: "Acquire and release on several nodes", about: aboutQuorum},
+		topicCluster: {title: "Acquire and release on a Redis Cluster", about: aboutCluster},
 		topicHung:    {title: "Nodes that hang", about: aboutHung},
 		topicOptions: {title: "What options cost", about: aboutOptions},
 	}
+	used := table{title: "What a pair costs the client"}
 	for _, o := range r.outcomes {
 		o.addTo(&tables[o.row.topic])
+		if o.row.usage {
+			used.about = fmt.Sprintf(aboutUsage, o.row.title)
+			o.addUsageTo(&used)
+		}
 	}
+	tables = slices.Insert(tables, int(topicOneNode)+1, used)
 	waiting := table{title: "Waiting, and commands", about: aboutWaiting}
 	for _, f := range r.figures {
 		waiting.set(f.title, nameOurs, "%s", f.ours)
-		waiting.set(f.title, nameRedsync, "%s", f.theirs)
+		waiting.set(f.title, "redsync", "%s", f.theirs)
 		waiting.set(f.title, "ratio", "%s", f.ratio)
 		waiting.set(f.title, "note", "%s", f.note)
 	}

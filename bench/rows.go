@@ -46,6 +46,7 @@ type row struct {
 	before     func() error  // after the warm-up
 	after      func() error
 	note       string
+	usage      bool // the report also shows what an op costs the client
 }
 
 // A result is what a row showed for one subject.
@@ -55,7 +56,7 @@ type result struct {
 	ops      int
 	failures int
 	failure  error
-	allocs   float64 // per op, of everything in the process
+	used     usage // in all rounds, by everything in the process
 }
 
 func (r *result) median() time.Duration { return median(r.perOp) }
@@ -139,15 +140,13 @@ func measure(ctx context.Context, r *row, progress func(string, ...any)) (result
 	if r.after != nil {
 		defer func() { err = errors.Join(err, r.after()) }()
 	}
-	allocs := make([]uint64, len(works))
 	for i := range r.rounds {
 		for j := range works {
 			// Each round begins with another subject, lest one always follows the same other.
 			at := (i + j) % len(works)
 			res := results[at]
-			var before, after runtime.MemStats
 			runtime.GC()
-			runtime.ReadMemStats(&before)
+			before := readUsage()
 			t, err := works[at].run(ctx, r.round)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", res.subject, err)
@@ -155,8 +154,7 @@ func measure(ctx context.Context, r *row, progress func(string, ...any)) (result
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			runtime.ReadMemStats(&after)
-			allocs[at] += after.Mallocs - before.Mallocs
+			res.used.addSince(before)
 			res.ops += t.ops
 			res.failures += t.failures
 			if t.failure != nil {
@@ -165,10 +163,9 @@ func measure(ctx context.Context, r *row, progress func(string, ...any)) (result
 			res.perOp = append(res.perOp, t.elapsed/time.Duration(max(1, t.ops)))
 		}
 	}
-	for i, res := range results {
-		res.allocs = float64(allocs[i]) / float64(max(1, res.ops))
-		progress("    %-22s %10s  %6.0f allocs  %7d ops  %d failed %s", res.subject, show(res.median()), res.allocs, res.ops,
-			res.failures, oneLine(res.failure))
+	for _, res := range results {
+		progress("    %-28s %10s  %10s CPU  %4.0f allocs  %7d ops  %d failed %s", res.subject, show(res.median()),
+			show(res.cpuPerOp()), res.allocsPerOp(), res.ops, res.failures, oneLine(res.failure))
 	}
 	return results, nil
 }
@@ -276,7 +273,7 @@ func openedGuarded(addrs []string) func() (locks, error) {
 
 // guardSubjects make pairs on the first of the nodes, without and with the failover guard.
 func guardSubjects(goroutines int, addrs []string) []subject {
-	first := addrs[:min(1, len(addrs))] // there may be none when the rows are only listed
+	first := addrs[:1]
 	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameGuard, goroutines, openedGuarded(first))}
 }
 
@@ -284,16 +281,43 @@ func openedRedigo(addrs []string, options ...redsync.Option) func() (locks, erro
 	return func() (locks, error) { return openRedigo(addrs, options...), nil }
 }
 
+// peersOn returns the peers that can lock on these nodes. Fail-fast changes nothing on one node.
+func peersOn(addrs []string, goroutines int) []peer {
+	if len(addrs) == 1 {
+		return []peer{
+			{nameByHand, openedByHand(addrs[0])},
+			{nameRueidis, openedRedsyncRueidis(addrs)},
+			{nameRueidislock, openedRueidislock(addrs[0])},
+			{nameRedsync, openedRedigo(addrs)},
+			{nameBSM, openedBSM(addrs[0], goroutines)},
+		}
+	}
+	return []peer{
+		{nameRueidisFailFast, openedRedsyncRueidis(addrs, redsync.WithFailFast(true))},
+		{nameRueidis, openedRedsyncRueidis(addrs)},
+		{nameFailFast, openedRedigo(addrs, redsync.WithFailFast(true))},
+		{nameRedsync, openedRedigo(addrs)},
+	}
+}
+
 // subjectsAt are all who can make pairs on these nodes, by so many goroutines.
 func subjectsAt(goroutines int, addrs []string) []subject {
-	return []subject{
-		pairs(nameOurs, goroutines, openedOurs(addrs)),
-		floorLoop(goroutines, addrs),
-		pairs(nameFailFast, goroutines, openedRedigo(addrs, redsync.WithFailFast(true))),
-		pairs(nameRedsync, goroutines, openedRedigo(addrs)),
-		pairs(nameGoRedis, goroutines, func() (locks, error) { return openGoRedis(addrs, goroutines), nil }),
-		pairs(nameBSM, goroutines, func() (locks, error) { return openBSM(addrs[0], goroutines), nil }),
+	all := []subject{pairs(nameOurs, goroutines, openedOurs(addrs)), floorLoop(goroutines, addrs)}
+	for _, p := range peersOn(addrs, goroutines) {
+		all = append(all, pairs(p.name, goroutines, p.open))
 	}
+	return all
+}
+
+// renewersAt are all who can renew a lock on these nodes when they are told to.
+func renewersAt(addrs []string) []subject {
+	all := []subject{renewals(nameOurs, openedOurs(addrs))}
+	for _, p := range peersOn(addrs, 1) {
+		if p.name != nameRueidislock {
+			all = append(all, renewals(p.name, p.open))
+		}
+	}
+	return all
 }
 
 // ten are the names of one AcquireAll.
@@ -340,15 +364,35 @@ type nodes struct {
 	distant map[time.Duration][]string
 }
 
+// placeholders are nodes without servers, which suffice to list the rows.
+func placeholders() *nodes {
+	five := make([]string, 5)
+	n := &nodes{healthy: five, sick: &cluster{addrs: five}, sharded: map[int][]string{}, distant: map[time.Duration][]string{}}
+	for _, shards := range shardCounts {
+		n.sharded[shards] = make([]string, shards)
+	}
+	for _, delay := range distances {
+		n.distant[delay] = five
+	}
+	return n
+}
+
 // distances are how far away nodes are in rows where round trips count, and not the CPU of this machine.
 var distances = []time.Duration{time.Millisecond, 5 * time.Millisecond}
+
+// A full run uses rounds of these lengths. The rows on one node have the most subjects and the
+// fastest pairs, so their rounds are shorter.
+const (
+	usualRound   = 200 * time.Millisecond
+	oneNodeRound = 120 * time.Millisecond
+)
 
 // pairRows are the rows that compare pairs, in the order of the table.
 func pairRows(n *nodes, quick bool) []*row {
 	five := n.healthy
-	rounds, short := 9, 250*time.Millisecond
+	rounds, short, shorter := 9, usualRound, oneNodeRound
 	if quick {
-		rounds, short = 3, 50*time.Millisecond
+		rounds, short, shorter = 3, 40*time.Millisecond, 20*time.Millisecond
 	}
 	var rows []*row
 	add := func(r *row) *row {
@@ -361,11 +405,13 @@ func pairRows(n *nodes, quick bool) []*row {
 		rows = append(rows, r)
 		return r
 	}
-	add(&row{key: "pair-1", title: "5 nodes, 1 goroutine", subjects: subjectsAt(1, five)})
-	add(&row{key: "pair-64", title: "5 nodes, 64 goroutines", subjects: subjectsAt(64, five)})
 	for _, g := range []int{1, 64} {
-		add(&row{key: fmt.Sprintf("one-%d", g), title: fmt.Sprintf("1 node, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:1])})
-		add(&row{key: fmt.Sprintf("three-%d", g), title: fmt.Sprintf("3 nodes, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:3])})
+		add(&row{
+			topic: topicOneNode, key: fmt.Sprintf("one-%d", g), title: fmt.Sprintf("%d goroutine%s", g, plural(g)),
+			subjects: subjectsAt(g, five[:1]), rounds: min(rounds, 7), round: shorter, usage: g > 1,
+		})
+		add(&row{topic: topicQuorum, key: fmt.Sprintf("three-%d", g), title: fmt.Sprintf("3 nodes, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five[:3])})
+		add(&row{topic: topicQuorum, key: fmt.Sprintf("pair-%d", g), title: fmt.Sprintf("5 nodes, %d goroutine%s", g, plural(g)), subjects: subjectsAt(g, five)})
 	}
 	for hung := 1; hung <= 2; hung++ {
 		steady := add(&row{topic: topicHung, key: fmt.Sprintf("hung-%d", hung), title: fmt.Sprintf("%d of 5 nodes hung", hung), rounds: min(rounds, 5)})
@@ -384,12 +430,14 @@ func pairRows(n *nodes, quick bool) []*row {
 		steady.subjects = []subject{
 			pairs(nameOurs, 1, openedOurs(sick)),
 			pairs(nameHealthy, 1, openedOurs(five)),
+			pairs(nameRueidisFailFast, 1, openedRedsyncRueidis(sick, redsync.WithFailFast(true))),
 			pairs(nameFailFast, 1, openedRedigo(sick, redsync.WithFailFast(true))),
 			pairs(nameRedsync, 1, openedRedigo(sick)),
 		}
 		busy.subjects = []subject{
 			pairs(nameOurs, 64, openedOurs(sick)),
 			pairs(nameHealthy, 64, openedOurs(five)),
+			pairs(nameRueidisFailFast, 64, openedRedsyncRueidis(sick, redsync.WithFailFast(true))),
 		}
 		first.subjects = []subject{
 			firstPairs(nameOurs, openedOurs(sick)),
@@ -400,21 +448,15 @@ func pairRows(n *nodes, quick bool) []*row {
 	}
 	for _, delay := range distances {
 		addrs := n.distant[delay]
-		add(&row{key: "away-" + delay.String(), title: fmt.Sprintf("5 nodes %v away", delay), rounds: min(rounds, 5), subjects: []subject{
-			pairs(nameOurs, 1, openedOurs(addrs)),
-			floorLoop(1, addrs),
-			pairs(nameFailFast, 1, openedRedigo(addrs, redsync.WithFailFast(true))),
-			pairs(nameRedsync, 1, openedRedigo(addrs)),
-			pairs(nameBSM, 1, func() (locks, error) { return openBSM(addrs[0], 1), nil }),
-		}})
+		add(&row{topic: topicQuorum, key: "away-" + delay.String(), title: fmt.Sprintf("5 nodes %v away", delay), rounds: min(rounds, 5), subjects: subjectsAt(1, addrs)})
 	}
-	add(&row{key: "renew", title: "one renewal, 1 goroutine", rounds: min(rounds, 7), subjects: []subject{
-		renewals(nameOurs, openedOurs(five)),
-		renewals(nameFailFast, openedRedigo(five, redsync.WithFailFast(true))),
-		renewals(nameRedsync, openedRedigo(five)),
-		renewals(nameGoRedis, func() (locks, error) { return openGoRedis(five, 1), nil }),
-		renewals(nameBSM, func() (locks, error) { return openBSM(five[0], 1), nil }),
-	}})
+	near := slices.Min(distances)
+	add(&row{
+		topic: topicOneNode, key: "away-single", title: fmt.Sprintf("1 goroutine, %v away", near),
+		rounds: min(rounds, 5), round: shorter, subjects: subjectsAt(1, n.distant[near][:1]),
+	})
+	add(&row{topic: topicQuorum, key: "renew", title: "5 nodes, one renewal", rounds: min(rounds, 7), subjects: renewersAt(five)})
+	add(&row{topic: topicOneNode, key: "renew-single", title: "one renewal", rounds: min(rounds, 7), round: shorter, subjects: renewersAt(five[:1])})
 	for _, g := range []int{1, 64} {
 		add(&row{topic: topicOptions, key: fmt.Sprintf("fencing-%d", g), title: fmt.Sprintf("%d goroutine%s", g, plural(g)), rounds: min(rounds, 7), subjects: []subject{
 			pairs(nameOurs, g, openedOurs(five)),
@@ -434,14 +476,17 @@ func pairRows(n *nodes, quick bool) []*row {
 		topic: topicOptions, key: "shared-away", title: fmt.Sprintf("5 nodes %v away", far), rounds: min(rounds, 5),
 		subjects: []subject{pairs(nameOurs, 1, openedOurs(n.distant[far])), readerPairs(10, n.distant[far])},
 	})
-	add(&row{key: "cluster-64", title: "Redis Cluster of 3 shards, 64 goroutines", subjects: []subject{
+	add(&row{topic: topicCluster, key: "cluster-64", title: "3 shards, 64 goroutines", rounds: min(rounds, 7), subjects: []subject{
 		pairs(nameOurs, 64, openedOursSharded(n.sharded[3])),
+		pairs(nameByHand, 64, openedByHand(n.sharded[3][0])),
+		pairs(nameRueidis, 64, openedRedsyncRueidis(n.sharded[3][:1])),
+		pairs(nameRueidislock, 64, openedRueidislock(n.sharded[3][0])),
 		pairs(nameGoRedis, 64, openedGoRedisSharded(n.sharded[3], 64)),
 	}})
 	add(&row{topic: topicOptions, key: "ten", title: "10 names at once, 1 goroutine", rounds: min(rounds, 5), subjects: []subject{
 		of(nameOursTenAll, 1, openedOurs(five), allAtOnce),
 		of(nameOneByOne, 1, openedOurs(five), oneByOne),
-		of(nameTheirTen, 1, openedRedigo(five), oneByOne),
+		of(nameTheirTen, 1, openedRedsyncRueidis(five, redsync.WithFailFast(true)), oneByOne),
 	}})
 	return rows
 }

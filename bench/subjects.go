@@ -10,7 +10,6 @@ import (
 	"github.com/bsm/redislock"
 	"github.com/go-redsync/redsync/v4"
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
-	redsyncgoredis "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	redsyncredigo "github.com/go-redsync/redsync/v4/redis/redigo"
 	"github.com/gomodule/redigo/redis"
 	goredis "github.com/redis/go-redis/v9"
@@ -24,23 +23,28 @@ const (
 	nodeTimeout = redlock.DefaultNodeTimeout
 	// idleConns keeps the peers from dialling in the midst of a measurement; each of their calls takes a connection.
 	idleConns = 1024
+	// endlessTries lets redsync wait until its context ends.
+	endlessTries = 1 << 30
 )
 
 // The names of the subjects, as the tables show them.
 const (
-	nameOurs       = "go-redlock"
-	nameHealthy    = "go-redlock, healthy"
-	nameRedsync    = "redsync"
-	nameFailFast   = "redsync fail-fast"
-	nameGoRedis    = "redsync, go-redis"
-	nameBSM        = "redislock, 1 node"
-	nameRueidis    = "rueidislock, 1 node"
-	nameFloor      = "floor"
-	nameFencing    = "with fencing"
-	nameGuard      = "with the failover guard"
-	nameOneByOne   = "10 × TryAcquire"
-	nameTheirTen   = "redsync, 10 ×"
-	nameOursTenAll = "TryAcquireAll of 10"
+	nameOurs            = "go-redlock"
+	nameHealthy         = "go-redlock, healthy"
+	nameRedsync         = "redsync, redigo"
+	nameFailFast        = "redsync, redigo, fail-fast"
+	nameGoRedis         = "redsync, go-redis"
+	nameRueidis         = "redsync, rueidis"
+	nameRueidisFailFast = "redsync, rueidis, fail-fast"
+	nameBSM             = "redislock"
+	nameRueidislock     = "rueidislock"
+	nameByHand          = "by hand, rueidis"
+	nameFloor           = "floor"
+	nameFencing         = "with fencing"
+	nameGuard           = "with the failover guard"
+	nameOneByOne        = "10 × TryAcquire"
+	nameTheirTen        = "redsync, rueidis, fail-fast, 10 ×"
+	nameOursTenAll      = "TryAcquireAll of 10"
 )
 
 // held is a lock that somebody holds. All implementations are one pointer wide, so that an interface of them costs
@@ -109,18 +113,6 @@ func openRedigo(addrs []string, options ...redsync.Option) locks {
 	return t
 }
 
-func openGoRedis(addrs []string, goroutines int) locks {
-	t := &theirs{}
-	var pools []redsyncredis.Pool
-	for _, addr := range addrs {
-		c := goRedisClient(addr, goroutines)
-		t.closers = append(t.closers, c.Close)
-		pools = append(pools, redsyncgoredis.NewPool(c))
-	}
-	t.Redsync = redsync.New(pools...)
-	return t
-}
-
 // goRedisClient has a connection for each goroutine: with go-redis' default, calls would queue for one.
 func goRedisClient(addr string, goroutines int) *goredis.Client {
 	return goredis.NewClient(&goredis.Options{
@@ -160,7 +152,7 @@ func (t *theirs) try(ctx context.Context, name string) (held, error) {
 
 // wait leaves redsync its default delays and takes only the bound on tries away, which is ours to choose.
 func (t *theirs) wait(ctx context.Context, name string) (held, error) {
-	m := t.mutex(name, redsync.WithTries(1<<30))
+	m := t.mutex(name, redsync.WithTries(endlessTries))
 	return theirLock{m}, m.LockContext(ctx)
 }
 
@@ -177,9 +169,11 @@ type bsm struct {
 	client *goredis.Client
 }
 
-func openBSM(addr string, goroutines int) locks {
-	c := goRedisClient(addr, goroutines)
-	return &bsm{redislock.New(c), c}
+func openedBSM(addr string, goroutines int) opener {
+	return func() (locks, error) {
+		c := goRedisClient(addr, goroutines)
+		return &bsm{redislock.New(c), c}, nil
+	}
 }
 
 type bsmLock struct{ *redislock.Lock }
