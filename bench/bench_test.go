@@ -35,3 +35,47 @@ func TestAHandOffIsMeasured(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, got, 5)
 }
+
+func TestTheFastestPeerIsNeitherTheFloorNorAPeerThatAlwaysFailed(t *testing.T) {
+	o := &outcome{&row{}, []*result{
+		{subject: nameOurs, perOp: []time.Duration{4}, ops: 1},
+		{subject: nameFloor, perOp: []time.Duration{1}, ops: 1},
+		{subject: nameBSM, perOp: []time.Duration{2}, failures: 1},
+		{subject: nameRedsync, perOp: []time.Duration{9}, ops: 1},
+		{subject: nameRueidis, perOp: []time.Duration{5}, ops: 1},
+	}}
+	assert.Equal(t, nameRueidis, o.fastestPeer().subject)
+}
+
+func TestTheMachineIsIdleOnlyIfSamplesSaySo(t *testing.T) {
+	assert.False(t, (&background{}).wasIdle())
+	for stat, idle := range map[string]bool{"cpu  2 0 1 97 0 0 0 0 0 0\n": true, "cpu  2 0 1 77 0 0 0 20 0 0\n": false} {
+		got, err := parseTicks(stat)
+		require.NoError(t, err)
+		assert.Equal(t, idle, (&background{got}).wasIdle(), stat)
+	}
+}
+
+// A peer whose release returned early would look faster than it is.
+func TestEveryPeerHoldsAKeyUntilItsReleaseReturns(t *testing.T) {
+	if _, err := servers.Binary(); err != nil {
+		t.Skip(err)
+	}
+	s, err := servers.For(t).Server()
+	require.NoError(t, err)
+	keys := func() any {
+		n, err := s.Do("DBSIZE")
+		require.NoError(t, err)
+		return n
+	}
+	for _, p := range peersOn([]string{s.Addr()}, 1) {
+		l, err := p.open()
+		require.NoError(t, err, p.name)
+		k, err := l.try(t.Context(), freshName())
+		require.NoError(t, err, p.name)
+		assert.EqualValues(t, 1, keys(), p.name)
+		require.NoError(t, k.release(t.Context()), p.name)
+		assert.EqualValues(t, 0, keys(), p.name)
+		require.NoError(t, l.close(), p.name)
+	}
+}

@@ -9,13 +9,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/go-redsync/redsync/v4"
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
 )
 
+const aboutContentionOnFive = "The clients are as above, but each lock is on five nodes."
+
 const aboutContention = `Each client acquires and releases the same lock in a loop. A client of redsync or redislock usually wins again at
-once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.`
+once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.
+The bold peer has the most acquisitions for its number of clients. redsync's rueidis clients have smaller buffers here, to save memory.`
 
 // A contest is what became of many clients that competed for one lock, each as in a process of its own.
 type contest struct {
@@ -23,36 +27,62 @@ type contest struct {
 	changes           float64 // of holder, a second
 	commands          float64 // for each acquisition, to all nodes together
 	smallest, largest float64 // share of a client, over its fair share
+	failures          int64   // of acquires and releases, which time out on a busy machine
 }
 
-// contests lets clients of each library compete for one lock.
-func contests(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
-	t := table{title: "One lock, many clients", about: aboutContention}
-	d := 4 * time.Second
-	if quick {
-		d = 100 * time.Millisecond
+func (c contest) failed() string {
+	if c.failures == 0 {
+		return ""
 	}
-	five := n.healthy
+	return fmt.Sprintf(" (%d failed)", c.failures)
+}
+
+func contestsOnOne(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
+	one := n.healthy[:1]
+	t := table{title: "One lock, many clients, on one node", about: aboutContention}
+	err := contests(ctx, &t, one, quick, progress, []peer{
+		{nameRueidis, openedLeanRedsyncRueidis(one)},
+		{nameRueidislock, openedRueidislock(one[0])},
+		{nameBSM, openedBSM(one[0], 1)},
+	})
+	return t, err
+}
+
+func contestsOnFive(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
+	t := table{title: "One lock, many clients, on five nodes", about: aboutContentionOnFive}
+	err := contests(ctx, &t, n.healthy, quick, progress, []peer{
+		{nameRueidisFailFast, openedLeanRedsyncRueidis(n.healthy, redsync.WithFailFast(true))},
+		{nameFailFast, openedRedigo(n.healthy, redsync.WithFailFast(true))},
+	})
+	return t, err
+}
+
+// contests lets our clients, and then those of each peer, compete for one lock.
+func contests(ctx context.Context, t *table, addrs []string, quick bool, progress logf, peers []peer) error {
+	d := 2500 * time.Millisecond
+	if quick {
+		d = 60 * time.Millisecond
+	}
+	all := append([]peer{{nameOurs, openedOurs(addrs)}}, peers...)
 	for _, clients := range []int{2, 32, 256} {
-		for _, s := range []peer{
-			{nameOurs, func() (locks, error) { return openOurs(five) }},
-			{nameRedsync, openedRedigo(five)},
-			{nameBSM, openedBSM(five[0], 1)},
-			{nameRueidislock, openedRueidislock(five[0])},
-		} {
-			c, err := compete(ctx, s.open, clients, d, five)
+		results, rates := make([]contest, len(all)), make([]float64, len(all))
+		for i, p := range all {
+			c, err := compete(ctx, p.open, clients, d, addrs)
 			if err != nil {
-				return t, fmt.Errorf("%d clients of %s: %w", clients, s.name, err)
+				return fmt.Errorf("%d clients of %s: %w", clients, p.name, err)
 			}
-			progress("    %d clients, %s: %.0f acquisitions/s", clients, s.name, c.rate)
-			row := fmt.Sprintf("%d clients, %s", clients, s.name)
-			t.set(row, "acquisitions/s", "%.0f", c.rate)
+			progress("    %d clients, %s: %.0f acquisitions/s", clients, p.name, c.rate)
+			results[i], rates[i] = c, c.rate
+		}
+		for i, c := range results {
+			row := fmt.Sprintf("%d clients, %s", clients, all[i].name)
+			t.set(row, "acquisitions/s", "%s%s", showRate(rates, i), c.failed())
 			t.set(row, "changes of holder/s", "%.0f", c.changes)
 			t.set(row, "commands each", "%.1f", c.commands)
 			t.set(row, "shares", "%.2f – %.2f", c.smallest, c.largest)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 func compete(ctx context.Context, open opener, clients int, d time.Duration, addrs []string) (c contest, err error) {
@@ -63,8 +93,7 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	defer func() { err = errors.Join(err, closeAll()) }()
 	name := freshName()
 	taken := make([]atomic.Int64, clients)
-	var last, changes atomic.Int64
-	failures := make([]error, clients)
+	var last, changes, failures atomic.Int64
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -74,16 +103,16 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 				k, err := l.wait(limited, name)
 				if err != nil {
 					if limited.Err() == nil {
-						failures[i] = err
+						failures.Add(1)
 					}
-					return
+					continue
 				}
 				taken[i].Add(1)
 				if last.Swap(int64(i)) != int64(i) {
 					changes.Add(1)
 				}
 				if err := k.release(ctx); err != nil && limited.Err() == nil {
-					failures[i] = err
+					failures.Add(1)
 				}
 			}
 		})
@@ -109,8 +138,8 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	fair := total / float64(clients)
 	return contest{
 		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / total,
-		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair,
-	}, errors.Join(append(failures, err, err2)...)
+		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair, failures: failures.Load(),
+	}, errors.Join(err, err2)
 }
 
 // executed returns how many commands the nodes have executed, those of scripts included.

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/go-redsync/redsync/v4"
+
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -41,7 +43,11 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 		addrs = append(addrs, s.Addr())
 	}
 	t = table{title: "Every write on disk", about: aboutDurable}
-	peers := []peer{{nameOurs, openedOurs(addrs, redlock.WithFencing(true))}, {nameRedsync, openedRedigo(addrs)}}
+	peers := []peer{
+		{nameOurs, openedOurs(addrs, redlock.WithFencing(true))},
+		{nameRueidisFailFast, openedRedsyncRueidis(addrs, redsync.WithFailFast(true))},
+		{nameFailFast, openedRedigo(addrs, redsync.WithFailFast(true))},
+	}
 	switch {
 	case errEtcd == nil:
 		peers = append(peers, *etcd)
@@ -50,7 +56,7 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 	default:
 		return t, errEtcd
 	}
-	rounds, round := 7, 400*time.Millisecond
+	rounds, round := 7, 300*time.Millisecond
 	if quick {
 		rounds, round = 1, 50*time.Millisecond
 	}
@@ -63,17 +69,26 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 		if err != nil {
 			return t, err
 		}
+		var rates []float64
 		for _, res := range results {
-			t.set(fmt.Sprintf("pairs, %d goroutine%s", g, plural(g)), res.subject, "%.0f%s", 1/res.median().Seconds(), res.failed())
+			rates = append(rates, 1/res.median().Seconds())
+		}
+		for i, res := range results {
+			t.set(fmt.Sprintf("pairs, %d goroutine%s", g, plural(g)), res.subject, "%s%s", showRate(rates, i), res.failed())
 		}
 	}
-	for _, p := range peers {
+	results := make([]contest, len(peers))
+	rates, changes := make([]float64, len(peers)), make([]float64, len(peers))
+	for i, p := range peers {
 		c, err := compete(ctx, p.open, 16, 10*round, nil)
 		if err != nil {
 			return t, fmt.Errorf("%s: %w", p.name, err)
 		}
-		t.set("acquisitions of one lock by 16 clients", p.name, "%.0f", c.rate)
-		t.set("of those, hand-overs to another client", p.name, "%.0f", c.changes)
+		results[i], rates[i], changes[i] = c, c.rate, c.changes
+	}
+	for i, p := range peers {
+		t.set("acquisitions of one lock by 16 clients", p.name, "%s%s", showRate(rates, i), results[i].failed())
+		t.set("of those, hand-overs to another client", p.name, "%s", showRate(changes, i))
 	}
 	return t, nil
 }

@@ -76,7 +76,7 @@ func run(ctx context.Context) (err error) {
 		return nil
 	}
 
-	n, end, err := startNodes()
+	n, end, err := startNodes(rows.MatchString(keyClusterPairs) || rows.MatchString(keyClusterCost))
 	if err != nil {
 		return err
 	}
@@ -84,12 +84,18 @@ func run(ctx context.Context) (err error) {
 	progress("the nodes are up")
 
 	rep := &report{}
-	load := loadAverage()
+	var others background
+	begin := func(key, title string) {
+		progress("%s: %s", key, title)
+		if !*quick {
+			others.sample()
+		}
+	}
 	for _, r := range pairRows(n, *quick) {
 		if !rows.MatchString(r.key) {
 			continue
 		}
-		progress("%s: %s", r.key, r.title)
+		begin(r.key, r.title)
 		results, err := measure(ctx, r, progress)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.key, err)
@@ -100,7 +106,7 @@ func run(ctx context.Context) (err error) {
 		if !rows.MatchString(s.key) {
 			continue
 		}
-		progress("%s: %s", s.key, s.title)
+		begin(s.key, s.title)
 		figures, err := s.play(ctx)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.key, err)
@@ -114,7 +120,7 @@ func run(ctx context.Context) (err error) {
 		if !rows.MatchString(s.key) {
 			continue
 		}
-		progress("%s: %s", s.key, s.title)
+		begin(s.key, s.title)
 		t, err := s.run(ctx, n, *quick, progress)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.key, err)
@@ -124,7 +130,7 @@ func run(ctx context.Context) (err error) {
 	if len(rep.outcomes)+len(rep.figures)+len(rep.tables) == 0 {
 		return fmt.Errorf("-rows %q matches no key of -list", *pattern)
 	}
-	rep.heading = heading(n.healthy[0], load, began, *quick)
+	rep.heading = heading(n.healthy[0], began, others.wasIdle(), *quick)
 	progress("done")
 	fmt.Print(rep.markdown())
 	switch {
@@ -137,8 +143,9 @@ func run(ctx context.Context) (err error) {
 	return os.WriteFile(filepath.Join(*docs, "benchmarks.md"), []byte(rep.markdown()), 0o644)
 }
 
-// startNodes returns the nodes and what ends them.
-func startNodes() (_ *nodes, end func() error, err error) {
+// startNodes returns the nodes and what ends them. Redis Clusters take seconds to form, so they
+// are started only on demand.
+func startNodes(sharded bool) (_ *nodes, end func() error, err error) {
 	var ends []func() error
 	end = func() error {
 		var errs []error
@@ -162,8 +169,11 @@ func startNodes() (_ *nodes, end func() error, err error) {
 		return nil, nil, err
 	}
 	ends = append(ends, n.sick.close)
-	if n.sharded, err = startSharded(&healthy.lab); err != nil {
-		return nil, nil, err
+	n.sharded = placeholders().sharded
+	if sharded {
+		if n.sharded, err = startSharded(&healthy.lab); err != nil {
+			return nil, nil, err
+		}
 	}
 	for _, delay := range distances {
 		for _, addr := range n.healthy {
@@ -180,7 +190,7 @@ func startNodes() (_ *nodes, end func() error, err error) {
 }
 
 // heading says what a reader must know to judge the figures.
-func heading(node, load string, began time.Time, quick bool) []string {
+func heading(node string, began time.Time, idle, quick bool) []string {
 	cpu := "unknown CPU"
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		if m := regexp.MustCompile(`(?m)^model name\s*:\s*(.+)$`).FindSubmatch(text); m != nil {
@@ -206,6 +216,10 @@ func heading(node, load string, began time.Time, quick bool) []string {
 			}
 		}
 	}
+	machine := fmt.Sprintf("%s, %d cores, %s/%s", cpu, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH)
+	if idle {
+		machine += ", otherwise idle"
+	}
 	how := "`make bench`"
 	if quick {
 		how = "a quick run, whose figures mean little"
@@ -213,9 +227,8 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	return []string{
 		"# Benchmarks", "",
 		"The last whole run of the comparison in [bench/](../bench). Written by " + how + "; do not edit.", "",
-		fmt.Sprintf("- %s, took %s", began.UTC().Format("2006-01-02 15:04 UTC"), time.Since(began).Round(time.Second)),
-		fmt.Sprintf("- %s, %d cores, %s/%s; load average %s at the start, %s at the end", cpu, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH,
-			load, loadAverage()),
+		"- " + began.UTC().Format(time.DateOnly),
+		"- " + machine,
 		"- " + strings.Join(versions, ", "), "",
 		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
 		"are five nodes without persistence or network latency.", "",
@@ -228,12 +241,4 @@ func heading(node, load string, began time.Time, quick bool) []string {
 			nodeTimeout, lockTTL, idleConns),
 		aboutRueidis, "All else is default.",
 	}
-}
-
-func loadAverage() string {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return "unknown"
-	}
-	return strings.Join(strings.Fields(string(text))[:1], " ")
 }

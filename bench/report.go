@@ -117,6 +117,11 @@ func boldIf(bold bool, text string) string {
 	return text
 }
 
+// showRate formats rates[i], in bold if it is the highest of the peers'. The first rate is ours.
+func showRate(rates []float64, i int) string {
+	return boldIf(i > 0 && rates[i] == slices.Max(rates[1:]), fmt.Sprintf("%.0f", rates[i]))
+}
+
 func (o *outcome) addTo(t *table) {
 	title, base := o.row.title, o.base()
 	if o.row.note != "" {

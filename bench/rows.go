@@ -476,7 +476,7 @@ func pairRows(n *nodes, quick bool) []*row {
 		topic: topicOptions, key: "shared-away", title: fmt.Sprintf("5 nodes %v away", far), rounds: min(rounds, 5),
 		subjects: []subject{pairs(nameOurs, 1, openedOurs(n.distant[far])), readerPairs(10, n.distant[far])},
 	})
-	add(&row{topic: topicCluster, key: "cluster-64", title: "3 shards, 64 goroutines", rounds: min(rounds, 7), subjects: []subject{
+	add(&row{topic: topicCluster, key: keyClusterPairs, title: "3 shards, 64 goroutines", rounds: min(rounds, 7), subjects: []subject{
 		pairs(nameOurs, 64, openedOursSharded(n.sharded[3])),
 		pairs(nameByHand, 64, openedByHand(n.sharded[3][0])),
 		pairs(nameRueidis, 64, openedRedsyncRueidis(n.sharded[3][:1])),

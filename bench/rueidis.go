@@ -44,6 +44,14 @@ func openedRedsyncRueidis(addrs []string, options ...redsync.Option) opener {
 	return func() (locks, error) { return openRedsyncRueidis(addrs, rueidisOption(), options...) }
 }
 
+// openedLeanRedsyncRueidis is for hundreds of clients with one caller each, whose default buffers
+// would take more than a gigabyte.
+func openedLeanRedsyncRueidis(addrs []string, options ...redsync.Option) opener {
+	client := rueidisOption()
+	client.ReadBufferEachConn, client.WriteBufferEachConn, client.RingScaleEachConn = 4096, 4096, 8
+	return func() (locks, error) { return openRedsyncRueidis(addrs, client, options...) }
+}
+
 func openRedsyncRueidis(addrs []string, client rueidis.ClientOption, options ...redsync.Option) (locks, error) {
 	t := &theirs{options: options}
 	var pools []redsyncredis.Pool

@@ -15,6 +15,12 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
+// These are the keys of the rows that need the Redis Clusters.
+const (
+	keyClusterPairs = "cluster-64"
+	keyClusterCost  = "cluster-cost"
+)
+
 // shardCounts are the sizes of the Redis Clusters.
 var shardCounts = []int{1, 3, 6}
 

@@ -23,8 +23,10 @@ var studies = []struct {
 	key, title string
 	run        func(ctx context.Context, n *nodes, quick bool, progress logf) (table, error)
 }{
-	{"contention", "many clients, one lock", contests},
+	{"contention-1", "many clients, one lock, one node", contestsOnOne},
+	{"contention-5", "many clients, one lock, five nodes", contestsOnFive},
 	{"durable", "nodes that sync every write, and etcd", durable},
+	{"holder-cost", "what a process that holds a lock costs the servers", holdingCosts},
 	{"held", "many renewed locks", manyHeld},
 }
 

@@ -195,7 +195,7 @@ func scenes(n *nodes, quick bool) []scene {
 			})
 		}
 		return figures, nil
-	}}, {key: "cluster-cost", title: "the cost of a lock on a Redis Cluster", play: func(ctx context.Context) ([]figure, error) {
+	}}, {key: keyClusterCost, title: "the cost of a lock on a Redis Cluster", play: func(ctx context.Context) ([]figure, error) {
 		return shardedCosts(ctx, n.sharded)
 	}}}
 }
