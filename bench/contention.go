@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
-	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
 )
@@ -118,11 +117,12 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 		})
 	}
 	time.Sleep(d / 4) // until all are connected, and wait
+	// Reading can be slow, so the counters are reset after it, when the clock starts.
+	before, err := executed(addrs)
 	for i := range taken {
 		taken[i].Store(0)
 	}
 	changes.Store(0)
-	before, err := executed(addrs)
 	start := time.Now()
 	time.Sleep(d)
 	counts := make([]float64, clients)
@@ -145,7 +145,7 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 // executed returns how many commands the nodes have executed, those of scripts included.
 func executed(addrs []string) (sum int, err error) {
 	for _, addr := range addrs {
-		text, err := redis.String(command(addr, "INFO", "stats"))
+		text, err := readInfo(addr, "stats")
 		if err != nil {
 			return 0, err
 		}

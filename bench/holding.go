@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
@@ -17,7 +15,8 @@ import (
 
 const aboutHolding = `One process holds one lock in Do, with a TTL of %v, and is otherwise idle. The servers count for %v, and the
 figures are sums over all of them. Commands include those within scripts and those that set up a connection. What an equal setup
-without a client counts at the same time is subtracted, so a figure for Sentinels can be off by some tenths. There are no replicas.`
+without a client counts at the same time is subtracted, so a figure for Sentinels can be off by some tenths. There are no replicas.
+Do also [watches its lock](guarantees.md#12-a-holder-learns-of-a-loss-promptly), so renewals are only a part of the commands.`
 
 // A deployment is a running setup of servers that counts as one node.
 type deployment struct {
@@ -69,7 +68,7 @@ type traffic struct{ commands, connections float64 }
 
 func readTraffic(addrs []string) (sum traffic, _ error) {
 	for _, addr := range addrs {
-		text, err := redis.String(command(addr, "INFO", "stats"))
+		text, err := readInfo(addr, "stats")
 		if err != nil {
 			return sum, err
 		}

@@ -28,8 +28,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
@@ -198,7 +196,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		}
 	}
 	server := "unknown server"
-	if text, err := redis.String(command(node, "INFO", "server")); err == nil {
+	if text, err := readInfo(node, "server"); err == nil {
 		// Valkey has both: its redis_version is the one that it is compatible with.
 		for _, name := range []string{"redis", "valkey"} {
 			if version, ok := info.Parse(text)[name+"_version"]; ok {

@@ -112,7 +112,7 @@ func (k rueidisLock) release(context.Context) error {
 }
 
 func (r rueidisLocks) try(_ context.Context, name string) (held, error) {
-	//nolint:contextcheck // Every lock would otherwise register with one shared parent context.
+	// Every lock would otherwise register with one shared parent context.
 	_, cancel, err := r.locker.TryWithContext(context.Background(), name)
 	return rueidisLock{cancel}, err
 }

@@ -33,15 +33,16 @@ func startCluster(n int) (*cluster, error) {
 	return c, nil
 }
 
-// command runs one command on one node, over a connection of its own.
-func command(addr, name string, args ...any) (any, error) {
-	conn, err := redis.Dial("tcp", addr, redis.DialConnectTimeout(nodeTimeout), redis.DialReadTimeout(replyPatience),
-		redis.DialWriteTimeout(nodeTimeout))
+// readInfo returns a section of INFO, over a connection of its own. Connecting can take seconds while
+// hundreds of clients fill the server's backlog.
+func readInfo(addr, section string) (string, error) {
+	conn, err := redis.Dial("tcp", addr, redis.DialConnectTimeout(replyPatience), redis.DialReadTimeout(replyPatience),
+		redis.DialWriteTimeout(replyPatience))
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	reply, err := conn.Do(name, args...)
-	return reply, errors.Join(err, conn.Close())
+	text, err := redis.String(conn.Do("INFO", section))
+	return text, errors.Join(err, conn.Close())
 }
 
 // hang stops the last n servers: their kernel goes on accepting connections, and nothing ever answers.

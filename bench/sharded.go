@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-redsync/redsync/v4"
 	redsyncgoredis "github.com/go-redsync/redsync/v4/redis/goredis/v9"
-	"github.com/gomodule/redigo/redis"
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/redquorum/go-redlock/internal/info"
@@ -90,7 +89,7 @@ func countPerPair(ctx context.Context, open opener, addrs []string, counter stri
 			}
 		}
 		for _, addr := range addrs {
-			text, err := redis.String(command(addr, "INFO", "stats"))
+			text, err := readInfo(addr, "stats")
 			if err != nil {
 				return 0, err
 			}
