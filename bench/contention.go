@@ -90,6 +90,11 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 		return c, err
 	}
 	defer func() { err = errors.Join(err, closeAll()) }()
+	// rueidis has connected by now. The others do so here, one by one, or they would overflow the
+	// servers' backlog during the measurement. A client that fails here connects in the loop.
+	for _, l := range all {
+		_ = pair(ctx, l, freshName())
+	}
 	name := freshName()
 	taken := make([]atomic.Int64, clients)
 	var last, changes, failures atomic.Int64
@@ -116,7 +121,7 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 			}
 		})
 	}
-	time.Sleep(d / 4) // until all are connected, and wait
+	time.Sleep(d / 4) // until all are waiting
 	// Reading can be slow, so the counters are reset after it, when the clock starts.
 	before, err := executed(addrs)
 	for i := range taken {
@@ -135,9 +140,10 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	after, err2 := executed(addrs)
 	cancel()
 	wg.Wait()
-	fair := total / float64(clients)
+	some := max(1, total) // A short run on a busy machine can have no acquisition.
+	fair := some / float64(clients)
 	return contest{
-		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / total,
+		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / some,
 		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair, failures: failures.Load(),
 	}, errors.Join(err, err2)
 }

@@ -46,6 +46,7 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 	peers := []peer{
 		{nameOurs, openedOurs(addrs, redlock.WithFencing(true))},
 		{nameRueidisFailFast, openedRedsyncRueidis(addrs, redsync.WithFailFast(true))},
+		{nameRueidis, openedRedsyncRueidis(addrs)},
 		{nameFailFast, openedRedigo(addrs, redsync.WithFailFast(true))},
 	}
 	switch {
@@ -56,7 +57,7 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 	default:
 		return t, errEtcd
 	}
-	rounds, round := 7, 300*time.Millisecond
+	rounds, round := 5, 300*time.Millisecond
 	if quick {
 		rounds, round = 1, 50*time.Millisecond
 	}
