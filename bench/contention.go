@@ -9,15 +9,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-	"github.com/redis/rueidis"
-	"github.com/redis/rueidis/rueidislock"
+	"github.com/go-redsync/redsync/v4"
 
 	"github.com/redquorum/go-redlock/internal/info"
 )
 
+const aboutContentionOnFive = "The clients are as above, but each lock is on five nodes."
+
 const aboutContention = `Each client acquires and releases the same lock in a loop. A client of redsync or redislock usually wins again at
-once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.`
+once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.
+The bold peer has the most acquisitions for its number of clients. redsync's rueidis clients have smaller buffers here, to save memory.`
 
 // A contest is what became of many clients that competed for one lock, each as in a process of its own.
 type contest struct {
@@ -25,36 +26,62 @@ type contest struct {
 	changes           float64 // of holder, a second
 	commands          float64 // for each acquisition, to all nodes together
 	smallest, largest float64 // share of a client, over its fair share
+	failures          int64   // of acquires and releases, which time out on a busy machine
 }
 
-// contests lets clients of each library compete for one lock.
-func contests(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
-	t := table{title: "One lock, many clients", about: aboutContention}
-	d := 4 * time.Second
-	if quick {
-		d = 100 * time.Millisecond
+func (c contest) failed() string {
+	if c.failures == 0 {
+		return ""
 	}
-	five := n.healthy
+	return fmt.Sprintf(" (%d failed)", c.failures)
+}
+
+func contestsOnOne(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
+	one := n.healthy[:1]
+	t := table{title: "One lock, many clients, on one node", about: aboutContention}
+	err := contests(ctx, &t, one, quick, progress, []peer{
+		{nameRueidis, openedLeanRedsyncRueidis(one)},
+		{nameRueidislock, openedRueidislock(one[0])},
+		{nameBSM, openedBSM(one[0], 1)},
+	})
+	return t, err
+}
+
+func contestsOnFive(ctx context.Context, n *nodes, quick bool, progress logf) (table, error) {
+	t := table{title: "One lock, many clients, on five nodes", about: aboutContentionOnFive}
+	err := contests(ctx, &t, n.healthy, quick, progress, []peer{
+		{nameRueidisFailFast, openedLeanRedsyncRueidis(n.healthy, redsync.WithFailFast(true))},
+		{nameFailFast, openedRedigo(n.healthy, redsync.WithFailFast(true))},
+	})
+	return t, err
+}
+
+// contests lets our clients, and then those of each peer, compete for one lock.
+func contests(ctx context.Context, t *table, addrs []string, quick bool, progress logf, peers []peer) error {
+	d := 2500 * time.Millisecond
+	if quick {
+		d = 60 * time.Millisecond
+	}
+	all := append([]peer{{nameOurs, openedOurs(addrs)}}, peers...)
 	for _, clients := range []int{2, 32, 256} {
-		for _, s := range []peer{
-			{nameOurs, func() (locks, error) { return openOurs(five) }},
-			{nameRedsync, openedRedigo(five)},
-			{nameBSM, func() (locks, error) { return openBSM(five[0], 1), nil }},
-			{nameRueidis, func() (locks, error) { return openRueidis(five[0]) }},
-		} {
-			c, err := compete(ctx, s.open, clients, d, five)
+		results, rates := make([]contest, len(all)), make([]float64, len(all))
+		for i, p := range all {
+			c, err := compete(ctx, p.open, clients, d, addrs)
 			if err != nil {
-				return t, fmt.Errorf("%d clients of %s: %w", clients, s.name, err)
+				return fmt.Errorf("%d clients of %s: %w", clients, p.name, err)
 			}
-			progress("    %d clients, %s: %.0f acquisitions/s", clients, s.name, c.rate)
-			row := fmt.Sprintf("%d clients, %s", clients, s.name)
-			t.set(row, "acquisitions/s", "%.0f", c.rate)
+			progress("    %d clients, %s: %.0f acquisitions/s", clients, p.name, c.rate)
+			results[i], rates[i] = c, c.rate
+		}
+		for i, c := range results {
+			row := fmt.Sprintf("%d clients, %s", clients, all[i].name)
+			t.set(row, "acquisitions/s", "%s%s", showRate(rates, i), c.failed())
 			t.set(row, "changes of holder/s", "%.0f", c.changes)
 			t.set(row, "commands each", "%.1f", c.commands)
 			t.set(row, "shares", "%.2f – %.2f", c.smallest, c.largest)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 func compete(ctx context.Context, open opener, clients int, d time.Duration, addrs []string) (c contest, err error) {
@@ -63,10 +90,14 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 		return c, err
 	}
 	defer func() { err = errors.Join(err, closeAll()) }()
+	// rueidis has connected by now. The others do so here, one by one, or they would overflow the
+	// servers' backlog during the measurement. A client that fails here connects in the loop.
+	for _, l := range all {
+		_ = pair(ctx, l, freshName())
+	}
 	name := freshName()
 	taken := make([]atomic.Int64, clients)
-	var last, changes atomic.Int64
-	failures := make([]error, clients)
+	var last, changes, failures atomic.Int64
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -76,26 +107,27 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 				k, err := l.wait(limited, name)
 				if err != nil {
 					if limited.Err() == nil {
-						failures[i] = err
+						failures.Add(1)
 					}
-					return
+					continue
 				}
 				taken[i].Add(1)
 				if last.Swap(int64(i)) != int64(i) {
 					changes.Add(1)
 				}
 				if err := k.release(ctx); err != nil && limited.Err() == nil {
-					failures[i] = err
+					failures.Add(1)
 				}
 			}
 		})
 	}
-	time.Sleep(d / 4) // until all are connected, and wait
+	time.Sleep(d / 4) // until all are waiting
+	// Reading can be slow, so the counters are reset after it, when the clock starts.
+	before, err := executed(addrs)
 	for i := range taken {
 		taken[i].Store(0)
 	}
 	changes.Store(0)
-	before, err := executed(addrs)
 	start := time.Now()
 	time.Sleep(d)
 	counts := make([]float64, clients)
@@ -108,17 +140,18 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	after, err2 := executed(addrs)
 	cancel()
 	wg.Wait()
-	fair := total / float64(clients)
+	some := max(1, total) // A short run on a busy machine can have no acquisition.
+	fair := some / float64(clients)
 	return contest{
-		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / total,
-		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair,
-	}, errors.Join(append(failures, err, err2)...)
+		rate: total / elapsed, changes: changed / elapsed, commands: float64(after-before) / some,
+		smallest: slices.Min(counts) / fair, largest: slices.Max(counts) / fair, failures: failures.Load(),
+	}, errors.Join(err, err2)
 }
 
 // executed returns how many commands the nodes have executed, those of scripts included.
 func executed(addrs []string) (sum int, err error) {
 	for _, addr := range addrs {
-		text, err := redis.String(command(addr, "INFO", "stats"))
+		text, err := readInfo(addr, "stats")
 		if err != nil {
 			return 0, err
 		}
@@ -129,37 +162,4 @@ func executed(addrs []string) (sum int, err error) {
 		sum += int(processed)
 	}
 	return sum, nil
-}
-
-type rueidisLocks struct{ locker rueidislock.Locker }
-
-func openRueidis(addr string) (locks, error) {
-	l, err := rueidislock.NewLocker(rueidislock.LockerOption{
-		ClientOption: rueidis.ClientOption{InitAddress: []string{addr}}, KeyMajority: 1, KeyValidity: lockTTL, TryNextAfter: nodeTimeout, NoLoopTracking: true,
-	})
-	return rueidisLocks{l}, err
-}
-
-type rueidisLock struct{ cancel context.CancelFunc }
-
-func (rueidisLock) renew(context.Context) error { return errors.ErrUnsupported } // it renews by itself
-
-func (k rueidisLock) release(context.Context) error {
-	k.cancel()
-	return nil
-}
-
-func (r rueidisLocks) try(ctx context.Context, name string) (held, error) {
-	_, cancel, err := r.locker.TryWithContext(ctx, name)
-	return rueidisLock{cancel}, err
-}
-
-func (r rueidisLocks) wait(ctx context.Context, name string) (held, error) {
-	_, cancel, err := r.locker.WithContext(ctx, name)
-	return rueidisLock{cancel}, err
-}
-
-func (r rueidisLocks) close() error {
-	r.locker.Close()
-	return nil
 }

@@ -5,6 +5,7 @@
 //	go run .                        the whole comparison, some minutes
 //	go run . -quick                 the same, briefly; the figures are only good to see that it works
 //	go run . -rows 'pair|hung'      some rows
+//	go run . -rows '^one-'          1 and 64 goroutines on one node, in about 15 seconds
 //	go run . -list                  what rows there are
 //	go run . -docs ../docs          keep a whole run in benchmarks.md there
 //
@@ -26,8 +27,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
@@ -62,7 +61,7 @@ func run(ctx context.Context) (err error) {
 		fmt.Fprintf(os.Stderr, "[%3.0f s] "+format+"\n", append([]any{time.Since(began).Seconds()}, args...)...)
 	}
 	if *list {
-		n := &nodes{healthy: make([]string, 5), sick: &cluster{addrs: make([]string, 5)}}
+		n := placeholders()
 		for _, r := range pairRows(n, true) {
 			fmt.Printf("%-16s %s\n", r.key, r.title)
 		}
@@ -75,7 +74,7 @@ func run(ctx context.Context) (err error) {
 		return nil
 	}
 
-	n, end, err := startNodes()
+	n, end, err := startNodes(rows.MatchString(keyClusterPairs) || rows.MatchString(keyClusterCost))
 	if err != nil {
 		return err
 	}
@@ -83,12 +82,18 @@ func run(ctx context.Context) (err error) {
 	progress("the nodes are up")
 
 	rep := &report{}
-	load := loadAverage()
+	var others background
+	begin := func(key, title string) {
+		progress("%s: %s", key, title)
+		if !*quick {
+			others.sample()
+		}
+	}
 	for _, r := range pairRows(n, *quick) {
 		if !rows.MatchString(r.key) {
 			continue
 		}
-		progress("%s: %s", r.key, r.title)
+		begin(r.key, r.title)
 		results, err := measure(ctx, r, progress)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.key, err)
@@ -99,7 +104,7 @@ func run(ctx context.Context) (err error) {
 		if !rows.MatchString(s.key) {
 			continue
 		}
-		progress("%s: %s", s.key, s.title)
+		begin(s.key, s.title)
 		figures, err := s.play(ctx)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.key, err)
@@ -113,7 +118,7 @@ func run(ctx context.Context) (err error) {
 		if !rows.MatchString(s.key) {
 			continue
 		}
-		progress("%s: %s", s.key, s.title)
+		begin(s.key, s.title)
 		t, err := s.run(ctx, n, *quick, progress)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.key, err)
@@ -123,7 +128,7 @@ func run(ctx context.Context) (err error) {
 	if len(rep.outcomes)+len(rep.figures)+len(rep.tables) == 0 {
 		return fmt.Errorf("-rows %q matches no key of -list", *pattern)
 	}
-	rep.heading = heading(n.healthy[0], load, began, *quick)
+	rep.heading = heading(n.healthy[0], began, others.wasIdle(), *quick)
 	progress("done")
 	fmt.Print(rep.markdown())
 	switch {
@@ -136,8 +141,9 @@ func run(ctx context.Context) (err error) {
 	return os.WriteFile(filepath.Join(*docs, "benchmarks.md"), []byte(rep.markdown()), 0o644)
 }
 
-// startNodes returns the nodes and what ends them.
-func startNodes() (_ *nodes, end func() error, err error) {
+// startNodes returns the nodes and what ends them. Redis Clusters take seconds to form, so they
+// are started only on demand.
+func startNodes(sharded bool) (_ *nodes, end func() error, err error) {
 	var ends []func() error
 	end = func() error {
 		var errs []error
@@ -161,8 +167,11 @@ func startNodes() (_ *nodes, end func() error, err error) {
 		return nil, nil, err
 	}
 	ends = append(ends, n.sick.close)
-	if n.sharded, err = startSharded(&healthy.lab); err != nil {
-		return nil, nil, err
+	n.sharded = placeholders().sharded
+	if sharded {
+		if n.sharded, err = startSharded(&healthy.lab); err != nil {
+			return nil, nil, err
+		}
 	}
 	for _, delay := range distances {
 		for _, addr := range n.healthy {
@@ -179,7 +188,7 @@ func startNodes() (_ *nodes, end func() error, err error) {
 }
 
 // heading says what a reader must know to judge the figures.
-func heading(node, load string, began time.Time, quick bool) []string {
+func heading(node string, began time.Time, idle, quick bool) []string {
 	cpu := "unknown CPU"
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		if m := regexp.MustCompile(`(?m)^model name\s*:\s*(.+)$`).FindSubmatch(text); m != nil {
@@ -187,7 +196,7 @@ func heading(node, load string, began time.Time, quick bool) []string {
 		}
 	}
 	server := "unknown server"
-	if text, err := redis.String(command(node, "INFO", "server")); err == nil {
+	if text, err := readInfo(node, "server"); err == nil {
 		// Valkey has both: its redis_version is the one that it is compatible with.
 		for _, name := range []string{"redis", "valkey"} {
 			if version, ok := info.Parse(text)[name+"_version"]; ok {
@@ -199,11 +208,15 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, dep := range info.Deps {
 			for _, known := range []string{"redsync", "redislock", "redigo", "go-redis/v9", "rueidis", "etcd/client/v3"} {
-				if strings.Contains(dep.Path, known) {
+				if strings.Contains(dep.Path, known) && !strings.HasSuffix(dep.Path, "rueidiscompat") {
 					versions = append(versions, dep.Path+" "+dep.Version)
 				}
 			}
 		}
+	}
+	machine := fmt.Sprintf("%s, %d cores, %s/%s", cpu, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH)
+	if idle {
+		machine += ", otherwise idle"
 	}
 	how := "`make bench`"
 	if quick {
@@ -212,24 +225,18 @@ func heading(node, load string, began time.Time, quick bool) []string {
 	return []string{
 		"# Benchmarks", "",
 		"The last whole run of the comparison in [bench/](../bench). Written by " + how + "; do not edit.", "",
-		fmt.Sprintf("- %s, took %s", began.UTC().Format("2006-01-02 15:04 UTC"), time.Since(began).Round(time.Second)),
-		fmt.Sprintf("- %s, %d cores, %s/%s; load average %s at the start, %s at the end", cpu, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH,
-			load, loadAverage()),
+		"- " + began.UTC().Format(time.DateOnly),
+		"- " + machine,
 		"- " + strings.Join(versions, ", "), "",
 		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
-		"are five nodes without persistence or network latency. redislock and rueidislock always use one node.", "",
+		"are five nodes without persistence or network latency.", "",
 		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
-		"Each pair makes one attempt on a new name. The subjects take turns in rounds of 250 ms, and times and ratios are medians over these.",
-		"**A ratio above 1 is slower** than the time in its row. Ratios vary by some percent between runs.", "",
-		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections. All else is default.",
+		fmt.Sprintf("Each pair makes one attempt on a new name. The subjects take turns in rounds of %s to %s, and times and ratios are medians",
+			oneNodeRound, usualRound),
+		"over these. A ratio above 1 is slower than the time in its row, and **the fastest peer in each row is bold**. Ratios vary by some",
+		"percent between runs.", "",
+		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections.",
 			nodeTimeout, lockTTL, idleConns),
+		aboutRueidis, "All else is default.",
 	}
-}
-
-func loadAverage() string {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return "unknown"
-	}
-	return strings.Join(strings.Fields(string(text))[:1], " ")
 }
