@@ -48,7 +48,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	observed bool                   // the observer was told that a caller has the lock
 	ended    error                  // why the lock ended; nil before
 	left     time.Duration          // the validity when it was released
-	timer    *time.Timer            // fires at the next moment that matters, or earlier, if anybody cares
+	schedule *schedule              // nil unless the lock is renewed or watched
 	underWay [lease.MaxNodes]int32  // how many commands have no result yet
 	doubts   *[lease.MaxNodes]doubt // nil until a node's keys are [lease.Late]
 	barred   lease.Set              // the nodes at which it keeps new readers out
@@ -221,10 +221,7 @@ func (k *Lock) expireLocked(now time.Duration) {
 // has that long to stop, and another process may have taken the lock over (see [Locker.Resume]).
 func (k *Lock) endLocked(now time.Duration, why error) {
 	k.held, k.ended = false, why
-	if k.timer != nil {
-		k.timer.Stop()
-		k.locker.watched.Delete(k)
-	}
+	k.disarmLocked()
 	if k.check.place != nil {
 		k.locker.checker.leave(k.check.place)
 	}
@@ -292,33 +289,5 @@ func (k *Lock) observeLocked(e Event) {
 		k.notifying.Add(1)
 		k.out.notifying++
 		k.out.events = append(k.out.events, e)
-	}
-}
-
-// lookEvery is how often a lock with a timer looks at the clock: timers stand still while the machine sleeps.
-const lookEvery = time.Second
-
-// armLocked sets the timer to the next moment that matters: the deadline, the next renewal or the
-// next check. A lock that nobody watches and nobody renews needs none.
-func (k *Lock) armLocked(now time.Duration) {
-	needed := len(k.followers) > 0 || k.observed || k.config.AutoRenew || k.timer != nil // once there is one, it sees the end
-	if !k.held || !needed {
-		return
-	}
-	next := min(k.deadlineLocked(), now+lookEvery)
-	if k.renewsLocked() {
-		next = min(next, k.renewAt)
-	}
-	if k.wantsTurnLocked() {
-		next = min(next, k.checkDueLocked())
-	}
-	if k.timer != nil {
-		k.timer.Reset(next - now)
-		return
-	}
-	k.timer = time.AfterFunc(next-now, k.tick)
-	k.locker.watched.Store(k, nil)
-	if k.locker.isClosed() {
-		k.timer.Reset(0) // Close may have looked before
 	}
 }

@@ -29,8 +29,10 @@ type Locker struct {
 	semaphores  semaphores
 	pacer       pacer
 	checker     checker
+	deadlines   agenda
+	chores      agenda        // renewals and checks
 	competing   chan struct{} // has a value for each attempt under way of a caller who waits
-	watched     sync.Map      // the locks that have a timer
+	watched     sync.Map      // the locks that have a schedule
 	logPanic    sync.Once     // logs the observer's first panic
 	logHint     sync.Once     // logs the first hint that a node forbids
 

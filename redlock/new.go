@@ -95,6 +95,8 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l.cleanup.leftovers = make(map[place]*leftover)
 	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
 	l.wakeups, l.checker.locker = newWakeups(), l
+	l.deadlines = agenda{clock: l.config.Clock, do: (*Lock).endIfOver}
+	l.chores = agenda{clock: l.config.Clock, do: (*Lock).doChores}
 	l.queues = queues{
 		locker: l, full: map[*pool.Pool]time.Duration{},
 		contended: map[string]time.Duration{}, rechecks: map[string]*time.Timer{}, woke: map[string]time.Duration{},

@@ -16,7 +16,7 @@ type renewals struct {
 	failedAt time.Duration // when that renewal began
 	retryAt  time.Duration // the end of the backoff after it
 	interval time.Duration // how old the promises of a quorum get before they are renewed
-	renewAt  time.Duration // when the timer begins the next renewal
+	renewAt  time.Duration // when the agenda begins the next renewal
 	spread   spreading
 }
 
@@ -66,25 +66,20 @@ func (k *Lock) beginRoundLocked(now time.Duration) time.Duration {
 	return now
 }
 
-// renewsLocked reports whether the next renewal is the timer's to begin.
+// renewsLocked reports whether the next renewal is the agenda's to begin.
 func (k *Lock) renewsLocked() bool {
 	return k.held && k.config.AutoRenew && (k.renewal == nil || k.renewal.settled)
 }
 
-func (k *Lock) tick() {
-	k.step(func(now time.Duration) {
-		switch {
-		case !k.renewsLocked() || now < k.renewAt:
-		case k.failure != nil && k.awaitsRepliesLocked():
-			k.retryAt = now + k.lease.TTL/retriesPerTTL
-			k.scheduleLocked()
-		default:
-			k.renewLocked(now)
-		}
-		if k.wantsTurnLocked() && now >= k.checkDueLocked() {
-			k.check.place = k.locker.checker.join(k)
-		}
-	})
+func (k *Lock) renewIfDueLocked(now time.Duration) {
+	switch {
+	case !k.renewsLocked() || now < k.renewAt:
+	case k.failure != nil && k.awaitsRepliesLocked():
+		k.retryAt = now + k.lease.TTL/retriesPerTTL
+		k.scheduleLocked()
+	default:
+		k.renewLocked(now)
+	}
 }
 
 // awaitsRepliesLocked reports whether every quorum has a node that owes this lock a reply. A retry
@@ -141,9 +136,11 @@ func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 		k.drawIntervalLocked()
 	case r.tallyLocked().Unavailable(), r.tallyLocked().Outstanding() == 0:
 		// Nothing is known to be lost. Until the deadline there is time to try again.
-		k.failure, k.failedAt = r.failureLocked(nil).quorumError(), r.began
+		failed := r.failureLocked(nil)
+		k.failure, k.failedAt = failed.quorumError(), r.began
 		k.retryAt = now + k.lease.TTL/retriesPerTTL + rand.N(k.lease.TTL/retriesPerTTL)
-		r.err = r.failureLocked(ErrNoQuorum).err()
+		failed.Outcome = ErrNoQuorum
+		r.err = failed.err()
 	default:
 		return nil
 	}
