@@ -104,7 +104,12 @@ func (p *Pool) writeLocked(l *link) {
 	p.mu.Lock()
 }
 
-// takeBatchLocked moves calls that wait into the batch, and into flight.
+// smallBatch is the most calls for which a second write costs more than it gains.
+const smallBatch = 24
+
+// takeBatchLocked moves calls that wait into the batch, and into flight. It takes half of all open
+// calls at most, so that the node can execute one half while the callers of the other go on. In one
+// batch, all callers would wait for the node, and then the node for all callers.
 func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.batch = l.batch[:0]
 	l.readSide.recallLocked()
@@ -112,7 +117,8 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	if l.late == 0 {
 		p.window.forget(now)
 	}
-	for p.sendableLocked(l) {
+	most := max(smallBatch, (p.waiting.len()+p.flight.len()+1)/2)
+	for len(l.batch) < most && p.sendableLocked(l) {
 		if p.window.crowded {
 			if p.waiting.favour(now + p.config.Timeout/2); !p.sendableLocked(l) {
 				break // another call is next now

@@ -99,8 +99,12 @@ func isMovedIntoSlot(prefix, key string) bool {
 // isSemaphoreKey reports whether [SemaphoreKey] returns the key for some size. It ignores the limit
 // on permits, so that raising the limit renames nothing.
 func isSemaphoreKey(key string) bool {
-	stem := strings.TrimRight(key, "0123456789")
-	return stem != key && key[len(stem)] != '0' && strings.HasSuffix(stem, sizeSeparator)
+	at := strings.LastIndex(key, sizeSeparator)
+	if at < 0 {
+		return false
+	}
+	size := key[at+len(sizeSeparator):]
+	return size != "" && size[0] != '0' && strings.TrimRight(size, "0123456789") == ""
 }
 
 // ReadersKey returns the key of a lock's list of readers, on a server without slots.

@@ -258,7 +258,8 @@ func (f *fleet) contend() *batch {
 	f.awaitHolders(b, names)
 	// An attempt of a waiter occupies a node that lacks the keys for a round trip, and the holder
 	// gets in between by chance. So this takes a moment across zones, and seconds across regions.
-	time.Sleep(50 * f.span)
+	// On a slow node, a round trip includes the commands of the other waiters.
+	time.Sleep(50 * (f.span + f.timeFor(f.clients)))
 	return b
 }
 
