@@ -43,6 +43,9 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
+	if order := os.Getenv(holdVariable); order != "" {
+		return holdMany(ctx, order)
+	}
 	quick := flag.Bool("quick", false, "use short rounds")
 	pattern := flag.String("rows", "", "run the rows whose key matches this regular expression")
 	list := flag.Bool("list", false, "list the rows")

@@ -35,7 +35,8 @@ const (
 	// lookEvery is how often an agenda looks at the clock: timers stand still while the machine sleeps.
 	lookEvery = time.Second
 	// inARow is how many locks an agenda sees to before others get to send commands and read replies.
-	inARow = 32
+	// It is large, because each busy goroutine of the program gets a time slice then, too.
+	inARow = 512
 )
 
 // set puts a lock on the agenda, or moves it.

@@ -29,8 +29,7 @@ type Locker struct {
 	semaphores  semaphores
 	pacer       pacer
 	checker     checker
-	deadlines   agenda
-	chores      agenda        // renewals and checks
+	agendas     *agendas
 	competing   chan struct{} // has a value for each attempt under way of a caller who waits
 	watched     sync.Map      // the locks that have a schedule
 	logPanic    sync.Once     // logs the observer's first panic

@@ -94,9 +94,7 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l.localQueues.byKey = make(map[localKey]*localQueue)
 	l.cleanup.leftovers = make(map[place]*leftover)
 	l.cleanup.queues = make(map[*pool.Pool]*cleanupQueue)
-	l.wakeups, l.checker.locker = newWakeups(), l
-	l.deadlines = agenda{clock: l.config.Clock, do: (*Lock).endIfOver}
-	l.chores = agenda{clock: l.config.Clock, do: (*Lock).doChores}
+	l.wakeups, l.agendas, l.checker.locker = newWakeups(), newAgendas(l.config.Clock), l
 	l.queues = queues{
 		locker: l, full: map[*pool.Pool]time.Duration{},
 		contended: map[string]time.Duration{}, rechecks: map[string]*time.Timer{}, woke: map[string]time.Duration{},

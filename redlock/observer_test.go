@@ -460,3 +460,25 @@ func TestALossThatReleaseFindsIsObservedAndLoggedOnce(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(log.String(), `msg="lock lost"`))
 	})
 }
+
+func TestAnObserverThatBlocksAtAnExpiryDelaysNoDeadlineAndNoRenewal(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		stuck := blockAtLoss(make(chan struct{}))
+		l := newLocker(t, newCluster(t, 1), redlock.WithObserver(stuck))
+		defer close(stuck)
+		renewed := acquired(t, l, "renewed", redlock.WithAutoRenew(true))
+		acquired(t, l, "first", redlock.WithTTL(time.Second))
+		second := acquired(t, l, "second")
+		require.InDelta(t, validFor(redlock.DefaultTTL), took(func() { <-second.Done() }), float64(time.Millisecond))
+		time.Sleep(2 * redlock.DefaultTTL)
+		require.NoError(t, renewed.Err())
+	})
+}
+
+type blockAtLoss chan struct{}
+
+func (b blockAtLoss) Observe(_ context.Context, e redlock.Event) {
+	if _, lost := e.(redlock.Lost); lost {
+		<-b
+	}
+}

@@ -1,10 +1,29 @@
 package redlock
 
-import "time"
+import (
+	"time"
 
-// schedule has the bookings of a lock on the two agendas of its Locker. Deadlines have their own, which
-// calls no observer and no logger. So a lock ends in time even if renewals are behind or blocked.
-type schedule struct{ deadline, chores booking }
+	"github.com/redquorum/go-redlock/clock"
+)
+
+// agendas are those of a Locker. That of deadlines calls no observer and no logger, so a lock ends in
+// time even if renewals are behind. And reporting such an end holds up no renewal.
+type agendas struct {
+	deadlines agenda
+	chores    agenda // renewals and checks
+	reports   agenda // of locks that the first agenda has ended
+}
+
+func newAgendas(c clock.Clock) *agendas {
+	return &agendas{
+		deadlines: agenda{clock: c, do: (*Lock).endIfOver},
+		chores:    agenda{clock: c, do: (*Lock).doChores},
+		reports:   agenda{clock: c, do: func(k *Lock) { _ = k.Err() }}, // Any step reports what is pending.
+	}
+}
+
+// schedule has the bookings of a lock on these agendas.
+type schedule struct{ deadline, chores, report booking }
 
 // armLocked schedules the moments that matter: the deadline, and the next renewal or check. A lock
 // that nobody watches and nobody renews needs none.
@@ -15,7 +34,7 @@ func (k *Lock) armLocked(now time.Duration) {
 	}
 	l, deadline := k.locker, k.deadlineLocked()
 	if k.schedule == nil {
-		k.schedule = &schedule{booking{lock: k}, booking{lock: k}}
+		k.schedule = &schedule{booking{lock: k}, booking{lock: k}, booking{lock: k}}
 		l.watched.Store(k, nil)
 	}
 	next := deadline
@@ -25,23 +44,27 @@ func (k *Lock) armLocked(now time.Duration) {
 	if k.wantsTurnLocked() {
 		next = min(next, k.checkDueLocked())
 	}
+	if next < deadline {
+		l.agendas.chores.set(&k.schedule.chores, next, now)
+	} else {
+		l.agendas.chores.remove(&k.schedule.chores)
+	}
 	if l.isClosed() {
 		deadline = now // Close may have looked before.
 	}
-	l.deadlines.set(&k.schedule.deadline, deadline, now)
-	l.chores.set(&k.schedule.chores, next, now)
+	l.agendas.deadlines.set(&k.schedule.deadline, deadline, now)
 }
 
 // disarmLocked takes a lock that has ended off the agendas.
 func (k *Lock) disarmLocked() {
 	if l := k.locker; k.schedule != nil {
-		l.deadlines.remove(&k.schedule.deadline)
-		l.chores.remove(&k.schedule.chores)
+		l.agendas.deadlines.remove(&k.schedule.deadline)
+		l.agendas.chores.remove(&k.schedule.chores)
 		l.watched.Delete(k)
 	}
 }
 
-// endIfOver ends a lock whose deadline has come, and leaves it to the chores to report that.
+// endIfOver ends a lock whose deadline has come, and leaves the report to another agenda.
 func (k *Lock) endIfOver() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -49,7 +72,7 @@ func (k *Lock) endIfOver() {
 	if k.expireLocked(now); k.held {
 		k.armLocked(now)
 	} else {
-		k.locker.chores.set(&k.schedule.chores, 0, now)
+		k.locker.agendas.reports.set(&k.schedule.report, now, now)
 	}
 }
 
