@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -43,10 +44,10 @@ func (e *QuorumError) causes() string {
 
 // interruption says why the context has ended. A deadline is no cause if a better one is known.
 func (e *QuorumError) interruption() string {
-	switch e.Ended { //nolint:errorlint // Any other error has a cause, and a text of its own.
+	switch e.Ended {
 	case nil:
 		return ""
-	case context.Canceled:
+	case context.Canceled: //nolint:errorlint // Any other error has a cause, and a text of its own.
 		return "canceled"
 	case context.DeadlineExceeded:
 		if e.Outcome != nil {
@@ -100,7 +101,7 @@ func (e *QuorumError) failures() string {
 		}
 		cause := "no reply yet"
 		if !pending {
-			cause = errtext.Plain(n.Err, n.Addr)
+			cause = refusal.Plain(n.Err, n.Addr)
 		}
 		if addrs[cause] == nil {
 			causes = append(causes, cause)
@@ -140,7 +141,7 @@ func (e *NodeError) Error() string {
 	if e.Err == nil {
 		return e.Addr + ": " + e.Op + ": done"
 	}
-	return errtext.Plain(e.Err, e.Addr) + " (" + e.Addr + ")"
+	return refusal.Plain(e.Err, e.Addr) + " (" + e.Addr + ")"
 }
 
 func (e *lossError) Error() string {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -89,7 +89,7 @@ func statusText(s *admin.Status) string {
 		fmt.Fprintf(&t, "  %-*s  ", width, n.Addr)
 		switch {
 		case n.Err != nil:
-			t.WriteString(harmless(errtext.Plain(n.Err, n.Addr)))
+			t.WriteString(harmless(refusal.Plain(n.Err, n.Addr)))
 		case n.ReaderCount > 0:
 			fmt.Fprintf(&t, "%-8s %s", ttlText(n.TTL), plural(n.ReaderCount, "reader"))
 		case n.Held:

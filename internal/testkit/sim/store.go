@@ -103,7 +103,6 @@ func (s *Store) Run(script *scripts.Script, keys, args []string) any {
 	panic("sim: no script " + script.Name)
 }
 
-// Set sets a key to a string. Without a positive ttl it does not expire.
 // peek is inspect.lua without side keys.
 func (s *Store) peek(key string) any {
 	e, ok := s.find(key)
@@ -116,6 +115,7 @@ func (s *Store) peek(key string) any {
 	return []any{[]byte(e.value), s.pttl(e), int64(0), int64(0)}
 }
 
+// Set sets a key to a string. Without a positive ttl it does not expire.
 func (s *Store) Set(key, value string, ttl time.Duration) {
 	e := entry{value: value}
 	if ttl > 0 {

@@ -1,4 +1,4 @@
-package errtext
+package refusal
 
 import (
 	"errors"
@@ -9,20 +9,18 @@ import (
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
-
-	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // meanings put the replies that people meet most often into their words.
-var meanings = map[refusal.Kind]string{
-	refusal.LoggedOut:   "wrong or missing password",
-	refusal.Forbidden:   "the ACL forbids it",
-	refusal.ReadOnly:    "the server is a replica",
-	refusal.MasterDown:  "the server is a replica",
-	refusal.Busy:        "the server is busy",
-	refusal.Unwritable:  "the server refuses writes",
-	refusal.WrongType:   "the name is in use for other data",
-	refusal.ClusterDown: "the cluster is down",
+var meanings = map[Kind]string{
+	LoggedOut:   "wrong or missing password",
+	Forbidden:   "the ACL forbids it",
+	ReadOnly:    "the server is a replica",
+	MasterDown:  "the server is a replica",
+	Busy:        "the server is busy",
+	Unwritable:  "the server refuses writes",
+	WrongType:   "the name is in use for other data",
+	ClusterDown: "the cluster is down",
 }
 
 // scriptPosition is what Redis 7 appends to an error that a script has met.
@@ -34,11 +32,11 @@ func Plain(err error, node string) string {
 	text := scriptPosition.ReplaceAllString(strings.TrimPrefix(err.Error(), node+": "), "")
 	var reply redis.Error
 	var network *net.OpError
-	switch kind := refusal.Of(err); {
+	switch kind := Of(err); {
 	case errors.As(err, &reply):
 		// Any other text before the reply explains it already.
 		bare := strings.HasPrefix(err.Error(), string(reply))
-		if meaning := meanings[kind]; !strings.Contains(text, meaning) && (bare || kind == refusal.LoggedOut) {
+		if meaning := meanings[kind]; !strings.Contains(text, meaning) && (bare || kind == LoggedOut) {
 			return meaning + ": " + text
 		}
 	case errors.As(err, &network) && network.Err != nil && network.Op != "remote error":
