@@ -163,7 +163,7 @@ func TestTheCommandOperatesLocksOnRealNodes(t *testing.T) {
 	assert.Empty(t, r.line())
 	_ = r.cmd.Wait() // the state says more
 	assert.Equal(t, 195, r.cmd.ProcessState.ExitCode())
-	assert.Contains(t, r.errs.String(), `lock "job" lost`)
+	assert.Contains(t, r.errs.String(), "so the lock is lost")
 
 	status, out, errs = runCommand(t, c, "bench", "--duration", "2s")
 	assert.Equal(t, 0, status, errs)
