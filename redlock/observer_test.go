@@ -482,3 +482,24 @@ func (b blockAtLoss) Observe(_ context.Context, e redlock.Event) {
 		<-b
 	}
 }
+
+func TestCloseWaitsForTheReportsOfLocksThatHaveExpired(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		slow := blockAtLoss(make(chan struct{}))
+		l := newLocker(t, newCluster(t, 1), redlock.WithObserver(slow))
+		names := []string{"a", "b", "c"}
+		for _, name := range names {
+			acquired(t, l, name)
+		}
+		time.Sleep(redlock.DefaultTTL)
+		go l.Close() //nolint:errcheck // It returns no error.
+		for _, name := range names {
+			time.Sleep(time.Second)
+			select {
+			case slow <- struct{}{}:
+			default:
+				t.Errorf("the loss of %q is not being reported", name)
+			}
+		}
+	})
+}

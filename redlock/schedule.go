@@ -7,23 +7,21 @@ import (
 )
 
 // agendas are those of a Locker. That of deadlines calls no observer and no logger, so a lock ends in
-// time even if renewals are behind. And reporting such an end holds up no renewal.
+// time even if renewals are behind.
 type agendas struct {
 	deadlines agenda
 	chores    agenda // renewals and checks
-	reports   agenda // of locks that the first agenda has ended
 }
 
 func newAgendas(c clock.Clock) *agendas {
 	return &agendas{
 		deadlines: agenda{clock: c, do: (*Lock).endIfOver},
 		chores:    agenda{clock: c, do: (*Lock).doChores},
-		reports:   agenda{clock: c, do: func(k *Lock) { _ = k.Err() }}, // Any step reports what is pending.
 	}
 }
 
 // schedule has the bookings of a lock on these agendas.
-type schedule struct{ deadline, chores, report booking }
+type schedule struct{ deadline, chores booking }
 
 // armLocked schedules the moments that matter: the deadline, and the next renewal or check. A lock
 // that nobody watches and nobody renews needs none.
@@ -34,7 +32,7 @@ func (k *Lock) armLocked(now time.Duration) {
 	}
 	l, deadline := k.locker, k.deadlineLocked()
 	if k.schedule == nil {
-		k.schedule = &schedule{booking{lock: k}, booking{lock: k}, booking{lock: k}}
+		k.schedule = &schedule{booking{lock: k}, booking{lock: k}}
 		l.watched.Store(k, nil)
 	}
 	next := deadline
@@ -64,16 +62,19 @@ func (k *Lock) disarmLocked() {
 	}
 }
 
-// endIfOver ends a lock whose deadline has come, and leaves the report to another agenda.
+// endIfOver ends a lock whose deadline has come. A goroutine of its own reports that, so that a slow
+// logger holds up no other lock. It counts as an operation, for which Close waits.
 func (k *Lock) endIfOver() {
+	entered := k.locker.ops.Enter()
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	now := k.readLocked()
-	if k.expireLocked(now); k.held {
-		k.armLocked(now)
-	} else {
-		k.locker.agendas.reports.set(&k.schedule.report, now, now)
-	}
+	k.expireLocked(k.readLocked())
+	k.mu.Unlock()
+	go func() {
+		if entered {
+			defer k.locker.ops.Done()
+		}
+		k.step(func(time.Duration) {}) // Any step reports what is pending, and books a lock that is still held.
+	}()
 }
 
 // doChores begins the renewal or the check that is due.
