@@ -334,7 +334,10 @@ func (u *unit) blames(err error, cause string) bool {
 		return false
 	}
 	return !slices.ContainsFunc(failed.Nodes, func(n redlock.NodeError) bool {
-		told := n.Error() // with the address
-		return u.isSick(n.Addr) && (!strings.Contains(told, cause) || !strings.Contains(err.Error(), told))
+		// The text gives each cause once, followed by the addresses of its nodes in parentheses.
+		told := strings.TrimSuffix(n.Error(), n.Addr+")")
+		_, rest, _ := strings.Cut(err.Error(), told)
+		addrs, _, _ := strings.Cut(rest, ")")
+		return u.isSick(n.Addr) && (!strings.Contains(told, cause) || !slices.Contains(strings.Split(addrs, ", "), n.Addr))
 	})
 }
