@@ -54,7 +54,7 @@ func TestAFailedMasterAffectsOnlyItsNamesUntilItIsReplaced(t *testing.T) {
 			do(t, replica, "CONFIG", "SET", "cluster-replica-no-failover", "no")
 			awaitPromotion(t, replica)
 			promoted := time.Now()
-			hold(t, busy, after)
+			hold(t, busy, after, redlock.WithOutageTolerance(patience)) // The default is under three node timeouts.
 			t.Logf("a name worked %v after the promotion", time.Since(promoted))
 
 			// A Locker that sends nothing finds the new master, too, so its next command does not fail.
