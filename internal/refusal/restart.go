@@ -20,5 +20,5 @@ func (e *RestartedError) Error() string {
 
 func (e *RestartedError) Unwrap() error { return ErrRestarted }
 
-// RoundUp returns what is left of a pause in whole seconds, as people are told.
+// RoundUp rounds up to whole seconds, so that neither a guard nor its pause appears shorter than it is.
 func RoundUp(left time.Duration) time.Duration { return (left + time.Second - 1).Truncate(time.Second) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -55,7 +56,7 @@ func (n *server) useGuard(conjunction string) string {
 
 func (g guard) advice(c *config.Locker) advice {
 	longest := max(c.Lock.TTL, c.Lock.MinHold, c.Node.RestartGuard, c.Node.FailoverGuard, commandTTL)
-	seconds := int64(wholeSeconds(longest) / time.Second)
+	seconds := int64(refusal.RoundUp(longest) / time.Second)
 	return advice{
 		text:  fmt.Sprintf("use %s in every client, and raise the value if a TTL or minimum hold is longer", g.option),
 		flags: fmt.Sprintf("%s %ds", g.flag, seconds),
@@ -141,6 +142,3 @@ func adviseSentinelURL(servers []*server) advice {
 func (n *server) needsTag() bool { return n.clustered() && !slots.HasTag(n.locker.KeyPrefix) }
 
 func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
-
-// wholeSeconds rounds up, so that neither a guard nor a pause appears shorter than it is.
-func wholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }

@@ -145,7 +145,7 @@ func (n *server) findings() (found []Finding) {
 	}
 	if paused := (*pool.PausedError)(nil); errors.As(n.failed["scripts"], &paused) {
 		left := max(paused.Left-n.sinceTried, time.Millisecond)
-		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", wholeSeconds(left)),
+		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", refusal.RoundUp(left)),
 			"availability: until then the node only renews and releases", "wait; a restart would start the pause again")
 		found[len(found)-1].Pause = left
 	} else if n.quarantined() {
