@@ -164,7 +164,7 @@ bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
 # The latest release, and the modules that programs import.
-RELEASED       := 0fb7863b93df210362528f33a9ed8ff8738a4232
+RELEASED       := 2341c65da306b2240d9d0b98cf38fae5425f3d65
 PUBLIC_MODULES := . adapters/gocron adapters/goredis adapters/otel adapters/prometheus adapters/redsync
 
 .PHONY: api

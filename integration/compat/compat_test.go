@@ -13,15 +13,20 @@ import (
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
-// versions are those that the current code must share nodes with. Each release adds one.
-var versions = []struct {
+// A version is a commit of the library, and what that can do.
+type version struct {
 	commit  string
 	queues  bool // whether its waiters queue on the nodes
 	sharing bool // whether it has readers, queues for permits, the failover guard and Redis Cluster
-}{
+	jobs    bool // whether it has DoOnce, and the failover guard on a cluster
+}
+
+// versions are those that the current code must share nodes with. Each release adds one.
+var versions = []version{
 	{commit: "f915caf10f231a0a4e61f1529c505b7c54ea014d"},
 	{commit: "866e4ad4b258f7e880a7f66dd54a448ed8c325a7", queues: true},
 	{commit: "0fb7863b93df210362528f33a9ed8ff8738a4232", queues: true, sharing: true},
+	{commit: "2341c65da306b2240d9d0b98cf38fae5425f3d65", queues: true, sharing: true, jobs: true},
 }
 
 func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
@@ -30,7 +35,7 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 	if kind == nodes.Embedded {
 		unavailable(t, "real nodes need redis-server or Docker")
 	}
-	current, c := buildPeer(t, repository, true), nodes.Start(t, 3)
+	current, c := buildPeer(t, repository, versions[len(versions)-1]), nodes.Start(t, 3)
 	var quorum []server
 	for _, node := range c.Nodes() {
 		quorum = append(quorum, node)
@@ -38,7 +43,7 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 	for _, v := range versions {
 		t.Run(v.commit[:7], func(t *testing.T) {
 			t.Parallel()
-			earlier := buildPeer(t, checkout(t, v.commit), v.sharing)
+			earlier := buildPeer(t, checkout(t, v.commit), v)
 			upgrade := rollout{addrs: c.Addrs(), servers: quorum, from: earlier, to: current}
 			t.Run("readers and an earlier writer exclude each other", upgrade.testReaders)
 			if v.queues {
@@ -55,9 +60,16 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 					r.testSharing(t)
 					t.Run("guards share a marker and a pause", r.testGuard)
 				}
+				if v.jobs {
+					t.Run("a job runs once", r.testJob)
+				}
 			})
 			if v.sharing {
 				t.Run("cluster", upgrade.testCluster)
+				t.Run("guards behind Sentinels", upgrade.testGuardedGroup)
+			}
+			if v.jobs {
+				t.Run("guards on a cluster", upgrade.testGuardedCluster)
 			}
 		})
 	}
@@ -144,6 +156,13 @@ func (r rollout) testExclusion(t *testing.T) {
 	holder.must("release", t.Name())
 	r.awaitKey(t, 0)
 	contender.must("try", t.Name())
+}
+
+func (r rollout) testJob(t *testing.T) {
+	first, second := r.start(t)
+	require.True(t, first.must("once", t.Name()).Ran)
+	require.False(t, second.must("once", t.Name()).Ran)
+	require.True(t, second.must("once", t.Name()+"/other").Ran)
 }
 
 func (r rollout) testResume(t *testing.T) {

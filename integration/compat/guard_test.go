@@ -2,56 +2,108 @@ package compat_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
-// testGuard uses one node, and dates its marker back instead of waiting for the pause to pass.
-func (r rollout) testGuard(t *testing.T) {
-	const pause = (time.Hour + 3*time.Second) * 5 / 4
-	node, prefix := r.servers[0], t.Name()+":"
-	marker := "redlock:guard:" + prefix
-	start := func(program string) *peer { return startPeer(t, program, r.addrs[:1], "GUARDED_PREFIX="+prefix) }
-	requirePause := func(p *peer, verb string, want time.Duration) {
-		t.Helper()
-		p.send(verb, "job")
-		refusal := p.receive()
-		require.InDelta(t, want.Minutes(), refusal.Pause.Minutes(), 5, "%+v", refusal)
-	}
-	readMarker := func() string {
-		t.Helper()
-		value, err := redis.String(node.Do("GET", marker))
-		require.NoError(t, err)
-		return value
-	}
+// pause is that of a guarded peer.
+const pause = (time.Hour + 3*time.Second) * 5 / 4
 
-	requirePause(start(r.from), "try", pause)
+// guardedNode is one node whose peers use the failover guard. Tests date its marker back instead of
+// waiting for the pause to pass.
+type guardedNode struct {
+	t      *testing.T
+	addr   string
+	master server
+	prefix string
+}
+
+func (n guardedNode) start(program string) *peer {
+	return startPeer(n.t, program, []string{n.addr}, "GUARDED_PREFIX="+n.prefix)
+}
+
+func (n guardedNode) requirePause(program, verb string, want time.Duration) {
+	n.t.Helper()
+	p := n.start(program)
+	defer p.kill()
+	p.send(verb, "job")
+	refusal := p.receive()
+	require.InDelta(n.t, want.Minutes(), refusal.Pause.Minutes(), 5, "%+v", refusal)
+}
+
+func (n guardedNode) marker() string {
+	n.t.Helper()
+	value, err := redis.String(n.master.Do("GET", "redlock:guard:"+n.prefix))
+	require.NoError(n.t, err)
+	return value
+}
+
+// backdate moves the start of the pause into the past, and returns the new marker.
+func (n guardedNode) backdate(by time.Duration) string {
+	n.t.Helper()
 	var replicationID string
 	var since int64
-	_, err := fmt.Sscan(readMarker(), &replicationID, &since)
-	require.NoError(t, err)
-	backdate := func(by time.Duration) string {
-		t.Helper()
-		value := fmt.Sprint(replicationID, " ", since-by.Milliseconds())
-		_, err := node.Do("SET", marker, value)
-		require.NoError(t, err)
-		return value
-	}
+	_, err := fmt.Sscan(n.marker(), &replicationID, &since)
+	require.NoError(n.t, err)
+	value := fmt.Sprint(replicationID, " ", since-by.Milliseconds())
+	_, err = n.master.Do("SET", "redlock:guard:"+n.prefix, value)
+	require.NoError(n.t, err)
+	return value
+}
 
-	halfway := backdate(pause / 2)
-	for _, verb := range []string{"try", "read"} {
-		requirePause(start(r.to), verb, pause/2)
+// requireSharedPause checks that new processes of both versions obey a pause that has just begun,
+// that none begins it again, and that they exclude each other afterwards.
+func (n guardedNode) requireSharedPause(from, to string) {
+	n.t.Helper()
+	halfway := n.backdate(pause / 2)
+	for _, program := range []string{to, from} {
+		n.requirePause(program, "try", pause/2)
+		n.requirePause(program, "read", pause/2)
 	}
-	require.Equal(t, halfway, readMarker(), "the other version began the pause again")
+	require.Equal(n.t, halfway, n.marker(), "the pause began again")
 
-	over := backdate(pause + time.Minute)
-	holder, contender := start(r.from), start(r.to)
+	over := n.backdate(pause/2 + time.Minute)
+	holder, contender := n.start(from), n.start(to)
 	holder.must("try", "job")
 	contender.refused("try", "job")
 	holder.must("release", "job")
 	contender.must("try", "job")
-	require.Equal(t, over, readMarker())
+	holder.refused("try", "job")
+	require.Equal(n.t, over, n.marker())
+}
+
+func (r rollout) testGuard(t *testing.T) {
+	n := guardedNode{t: t, addr: r.addrs[0], master: r.servers[0], prefix: t.Name() + ":"}
+	n.requirePause(r.from, "try", pause)
+	n.requireSharedPause(r.from, r.to)
+}
+
+// testGuardedGroup uses a group that has had a failover.
+func (r rollout) testGuardedGroup(t *testing.T) {
+	lab := servers.For(t)
+	master, err := lab.Server()
+	require.NoError(t, err)
+	sentinel, err := lab.Sentinel("locks", master.Addr(), 1, "sentinel config-epoch locks 3")
+	require.NoError(t, err)
+	r.testUpgradeOfTheGuard(guardedNode{t: t, addr: "redis+sentinel://" + sentinel.Addr() + "/locks", master: master, prefix: "lock:"})
+}
+
+func (r rollout) testGuardedCluster(t *testing.T) {
+	c, err := servers.For(t).Cluster(1, 0)
+	require.NoError(t, err)
+	addr := "redis+cluster://" + strings.Join(c.Addrs(), ",")
+	r.testUpgradeOfTheGuard(guardedNode{t: t, addr: addr, master: c.Shards[0].Master, prefix: slots.Tag(0) + ":"})
+}
+
+// testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen.
+func (r rollout) testUpgradeOfTheGuard(n guardedNode) {
+	n.requirePause(r.from, "try", pause)
+	n.requireSharedPause(r.from, r.to)
 }

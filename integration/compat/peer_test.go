@@ -57,16 +57,19 @@ func checkout(t *testing.T, commit string) string {
 	return dir
 }
 
-// buildPeer builds testdata/peer.go with the version of the library that is in dir. With sharing,
-// it adds testdata/sharing.go.
-func buildPeer(t *testing.T, dir string, sharing bool) (program string) {
+// buildPeer builds testdata/peer.go with the version of the library that is in dir. It adds the
+// files for what that version can do.
+func buildPeer(t *testing.T, dir string, v version) (program string) {
 	t.Helper()
 	testdata, err := filepath.Abs("testdata")
 	require.NoError(t, err)
 	program = filepath.Join(t.TempDir(), "peer")
 	args := []string{"build", "-o", program, filepath.Join(testdata, "peer.go")}
-	if sharing {
+	if v.sharing {
 		args = append(args, filepath.Join(testdata, "sharing.go"))
+	}
+	if v.jobs {
+		args = append(args, filepath.Join(testdata, "jobs.go"))
 	}
 	run(t, dir, "go", args...)
 	return program
@@ -85,6 +88,7 @@ type reply struct {
 	Token string
 	Fence uint64
 	Taken bool
+	Ran   bool
 	Pause time.Duration
 	Error string
 }

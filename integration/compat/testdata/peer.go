@@ -19,15 +19,17 @@ type reply struct {
 	Token string
 	Fence uint64
 	Taken bool
+	Ran   bool
 	Pause time.Duration
 	Error string
 }
 
-// What not every version can do is added by sharing.go, which is built only with those that can.
+// What not every version can do is added by sharing.go and jobs.go, which are built only with those that can.
 var (
 	options []redlock.Option
 	verbs   = map[string]func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error){}
 	pauseOf = func(error) time.Duration { return 0 }
+	doOnce  func(ctx context.Context, locker *redlock.Locker, name string) (ran bool, err error)
 )
 
 func main() {
@@ -45,6 +47,7 @@ func main() {
 		request := strings.Fields(in.Text())
 		verb, name := request[0], request[1]
 		var lock *redlock.Lock
+		var r reply
 		switch verb {
 		case "try":
 			lock, err = locker.TryAcquire(ctx, name)
@@ -58,6 +61,8 @@ func main() {
 			err = held[name].Renew(ctx)
 		case "release":
 			err = held[name].Release(ctx)
+		case "once":
+			r.Ran, err = doOnce(ctx, locker, name)
 		default:
 			if verbs[verb] == nil {
 				log.Fatalf("unknown verb %q", verb)
@@ -65,7 +70,6 @@ func main() {
 			lock, err = verbs[verb](ctx, locker, name)
 		}
 
-		var r reply
 		if err != nil {
 			r = reply{Taken: errors.Is(err, redlock.ErrTaken), Pause: pauseOf(err), Error: err.Error()}
 		} else if lock != nil {
