@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
@@ -76,6 +77,27 @@ func TestTheRightsInTheDocumentsAreEnough(t *testing.T) {
 			require.NoError(t, k.Release(t.Context()))
 		})
 	}
+}
+
+func TestTheRightsInTheDocumentsSufficeForTheGuardBehindSentinels(t *testing.T) {
+	t.Parallel()
+	lab := servers.For(t)
+	master, err := lab.Server("user locker on >secret " + strings.Join(rights(t, "locker"), " "))
+	require.NoError(t, err)
+	sentinel, err := lab.Sentinel("locks", master.Addr(), 1, "sentinel config-epoch locks 3")
+	require.NoError(t, err)
+	l, err := redlock.New([]string{"redis+sentinel://locker:secret@" + sentinel.Addr() + "/locks"},
+		redlock.WithKeyPrefix("lock:"), redlock.WithFailoverGuard(time.Hour), redlock.WithNodeTimeout(eventually))
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, l.Close()) }()
+
+	_, err = l.TryAcquire(t.Context(), "job")
+	var refusal *redlock.QuorumError
+	require.ErrorAs(t, err, &refusal)
+	require.Positive(t, refusal.Pause, err)
+	term, err := redis.String(master.Do("GET", "redlock:called:lock:~redlock:term"))
+	require.NoError(t, err)
+	require.Equal(t, "3", term)
 }
 
 func TestTheRightsInTheDocumentsDoNotAdministerScripts(t *testing.T) {

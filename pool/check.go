@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/topology"
 )
@@ -47,7 +48,7 @@ func (p *Pool) viewLocked(l *link) follow.View {
 
 // followLocked makes the policy start over with a link that has come into use.
 func (p *Pool) followLocked(l *link) {
-	v, c := p.viewLocked(l), follow.Connection{DialledAt: l.dialledAt, Anonymous: l.identity.Server == 0}
+	v, c := p.viewLocked(l), follow.Connection{DialledAt: l.dialledAt, Epoch: l.epoch, Anonymous: l.identity.Server == 0}
 	switch {
 	case p.elects(l):
 		c.Elected = true
@@ -160,16 +161,17 @@ func (p *Pool) Recheck() {
 func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
 	defer cancel()
-	e := follow.Event{Kind: follow.Answered}
+	var verdict guide.Verdict
+	var err error
 	switch {
 	case p.elects(l):
-		e.Answer, e.Err = l.destination.Elect(ctx, l.nodeID)
+		verdict, err = l.destination.Elect(ctx, l.nodeID)
 	case l.destination.Judge != nil:
-		e.Answer, e.Err = l.destination.Judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
+		verdict, err = l.destination.Judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
 	case p.callMoved(ctx, l.identity, l.remoteAddr()):
-		e.Answer = follow.Moved
+		verdict.Answer = follow.Moved
 	}
-	return e
+	return follow.Event{Kind: follow.Answered, Answer: verdict.Answer, Epoch: verdict.Epoch, Err: err}
 }
 
 // check opens a connection beside l, and lets it take over if the policy says so.
@@ -181,6 +183,7 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 	p.mu.Lock()
 	if e.Finding == follow.SameServer {
 		l.replica.Store(next.replica.Load())
+		e.Epoch = next.epoch
 	}
 	unused := next
 	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(ctx, l, next) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -82,11 +83,11 @@ func TestWitnessesSpareTheGuardItsConnectionsAndAreNamedWhenTheyFail(t *testing.
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var failing atomic.Bool
-			judge := func(ctx context.Context, _ topology.Server) (follow.Answer, error) {
+			judge := func(ctx context.Context, _ topology.Server) (guide.Verdict, error) {
 				if failing.Load() {
-					return follow.Unmoved, failure(ctx)
+					return guide.Verdict{}, failure(ctx)
 				}
-				return follow.Vouched, nil
+				return guide.Verdict{Answer: follow.Vouched}, nil
 			}
 			f, _ := guardable(t, nil)
 			r := f.rig(t, withFailoverGuard, withDestination(guide.Destination{Ways: []topology.Way{{Endpoint: "fake:1"}}, Judge: judge}))
@@ -99,6 +100,44 @@ func TestWitnessesSpareTheGuardItsConnectionsAndAreNamedWhenTheyFail(t *testing.
 			require.Equal(t, pool.Never, result.Sent)
 			require.ErrorContains(t, result.Err, want)
 		})
+	}
+}
+
+// The new epoch comes with a question if the witnesses vouch for the server, and otherwise with a check.
+func TestAGrantOnAnOpenConnectionBringsTheLatestEpoch(t *testing.T) {
+	t.Parallel()
+	for _, answer := range []follow.Answer{follow.Vouched, follow.Unmoved} {
+		synctest.Test(t, func(t *testing.T) {
+			var epoch atomic.Uint64
+			var term atomic.Value // of the latest command on the first connection
+			f, _ := guardable(t, nil)
+			greet := f.handle
+			f.handle = func(n int, conn net.Conn, args []string) string {
+				if n == 1 {
+					term.Store(args[len(args)-1])
+				}
+				return greet(n, conn, args)
+			}
+			r := f.rig(t, withFailoverGuard, withWitnesses(answer, &epoch))
+			for _, next := range []uint64{4, 7} {
+				epoch.Store(next)
+				time.Sleep(2 * time.Second)
+				r.mustCall(t, acquire("key", "token"))
+				require.Equal(t, strconv.FormatUint(next, 10), term.Load())
+			}
+		})
+	}
+}
+
+// withWitnesses has witnesses name the fake server in the present epoch.
+func withWitnesses(answer follow.Answer, epoch *atomic.Uint64) option {
+	judge := func(context.Context, topology.Server) (guide.Verdict, error) {
+		return guide.Verdict{Answer: answer, Epoch: epoch.Load()}, nil
+	}
+	return func(c *pool.Config) {
+		guide.Of(c).Locate = func(context.Context, string) (guide.Destination, error) {
+			return guide.Destination{Ways: []topology.Way{{Endpoint: "fake:1"}}, Epoch: epoch.Load(), Judge: judge}, nil
+		}
 	}
 }
 

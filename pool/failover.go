@@ -59,6 +59,18 @@ func (p *Pool) guard() scripts.Guard {
 	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
 }
 
+// inTerm adds to a call the term in which witnesses have named the server of l, if it has witnesses.
+func (p *Pool) inTerm(c *scripts.Call, l *link, epoch uint64) *scripts.Call {
+	switch {
+	case p.config.FailoverGuard == 0:
+	case l.cluster:
+		return p.guard().InTerm(c, scripts.Term{Epoch: epoch, RunID: l.identity.RunID})
+	case l.destination.Judge != nil:
+		return p.guard().InTerm(c, scripts.Term{Epoch: epoch})
+	}
+	return c
+}
+
 // greetGuard checks the guard on a new link. So the pause starts when any client first connects to a
 // new master, and not only when one asks for a lock.
 func (p *Pool) greetGuard(ctx context.Context, l *link) error {
@@ -71,7 +83,7 @@ func (p *Pool) greetGuard(ctx context.Context, l *link) error {
 			return err
 		}
 	}
-	check := Call{Script: p.guard().Check()}
+	check := Call{Script: p.inTerm(p.guard().Check(), l, l.epoch)}
 	command, args := l.encode(&check)
 	reply, err := l.do(command, args...)
 	if check.withSource = refusal.Of(err) == refusal.NoScript; check.withSource { // The link has loaded no scripts.
@@ -108,11 +120,12 @@ func (p *Pool) ownsLocks(ctx context.Context, l *link) (bool, error) {
 	case l.nodeID == "":
 		return false, fmt.Errorf("%w on a Redis Cluster without +cluster|slots, +cluster|myid and +cluster|nodes", errNoGuard)
 	}
-	answer, err := l.destination.Elect(ctx, l.nodeID)
+	verdict, err := l.destination.Elect(ctx, l.nodeID)
 	if errors.Is(err, topology.ErrUncountable) {
 		return false, fmt.Errorf("%w: %w", errNoGuard, err)
 	}
-	return answer == follow.Vouched, nil
+	l.epoch = verdict.Epoch
+	return verdict.Answer == follow.Vouched, nil
 }
 
 // pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the

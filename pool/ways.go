@@ -44,7 +44,7 @@ func (p *Pool) dialLink(ctx context.Context) (*link, error) {
 	for _, way := range ways {
 		l, err := p.dialWay(ctx, way, last.name, limit/time.Duration(len(ways)))
 		if err == nil {
-			l.destination, l.endpoint = to, way.Endpoint
+			l.destination, l.endpoint, l.epoch = to, way.Endpoint, to.Epoch
 			return l, nil
 		}
 		if err = p.blame(way.Endpoint, err); len(ways) == 1 || errors.Is(err, ErrClosed) {

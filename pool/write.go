@@ -130,8 +130,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			continue
 		}
 		c.sent, c.expired, c.slotted = now, false, p.slotted
-		l.batch = append(l.batch, c)
 		p.flight.push(c)
+		c.Script = p.inTerm(c.Script, l, p.follower.Epoch()) // If it is sent again, the term may be another.
+		l.batch = append(l.batch, c)
 	}
 	if p.window.sample == 0 && len(l.batch) > 0 && p.flight.len() > p.window.size/2 {
 		p.window.sample = l.replies + uint64(p.flight.len()) // the last call sees the whole queue

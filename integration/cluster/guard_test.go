@@ -22,6 +22,7 @@ import (
 var (
 	guardedPrefix = slots.Tag(0) + ":"
 	marker        = "redlock:guard:" + guardedPrefix
+	termKey       = "redlock:called:" + guardedPrefix + "~redlock:term"
 )
 
 // guarded returns a Locker whose pause outlasts any test.
@@ -40,7 +41,9 @@ func skipPause(tb testing.TB, master *servers.Server) {
 	tb.Helper()
 	fields, err := master.Info()
 	require.NoError(tb, err)
-	_, err = master.Do("SET", marker, fields["master_replid"]+" 0")
+	text, err := redis.String(master.Do("CLUSTER", "INFO"))
+	require.NoError(tb, err)
+	_, err = master.Do("MSET", marker, fields["master_replid"]+" 0", termKey, info.Parse(text)["cluster_my_epoch"]+" "+fields["run_id"])
 	require.NoError(tb, err)
 }
 
@@ -135,7 +138,7 @@ func TestUnderTheGuardLocksSurviveAMoveOfTheirSlotAndAPlannedFailover(t *testing
 	do(t, to.Master, "CLUSTER", "SETSLOT", 0, "IMPORTING", id(t, from))
 	do(t, from, "CLUSTER", "SETSLOT", 0, "MIGRATING", id(t, to.Master))
 	before := do(t, from, "GET", marker)
-	migrate(t, from, to.Master, key, marker)
+	migrate(t, from, to.Master, key, marker, termKey)
 	require.NoError(t, k.Renew(t.Context()))
 	_, err := l.TryAcquire(t.Context(), "held")
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)

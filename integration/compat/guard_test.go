@@ -102,8 +102,12 @@ func (r rollout) testGuardedCluster(t *testing.T) {
 	r.testUpgradeOfTheGuard(guardedNode{t: t, addr: addr, master: c.Shards[0].Master, prefix: slots.Tag(0) + ":"})
 }
 
-// testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen.
+// testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen. The
+// earlier version has stored no term, so the first upgraded process begins one pause.
 func (r rollout) testUpgradeOfTheGuard(n guardedNode) {
 	n.requirePause(r.from, "try", pause)
+	n.backdate(2 * pause)
+	n.start(r.from).must("try", "before")
+	n.requirePause(r.to, "try", pause)
 	n.requireSharedPause(r.from, r.to)
 }

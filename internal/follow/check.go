@@ -136,7 +136,7 @@ func (p *Policy) checked(a *Action, e Event, v View) {
 	}
 	switch e.Finding {
 	case SameServer:
-		p.reached(c)
+		p.reached(c, e.Epoch)
 	case OtherMaster:
 		c.takeover = always
 	case Unidentified:

@@ -32,6 +32,7 @@
 //     address led to this server within the last second. A check gives that, and so does an answer
 //     in which witnesses vouch for the server. A busy pool gets it early, and failures back off.
 //     In a cluster only witnesses give proof, and calls leave a server that they have deposed.
+//     The latest proof also says in which epoch the witnesses have named the server.
 //  9. restart: Under the restart guard, a server that has lost its scripts may have restarted behind
 //     a proxy. No key is set until a later check has reached it. A server that hides its run id is
 //     checked only for a cause, because each new connection to it counts as a restart.

@@ -22,6 +22,7 @@ type Settings struct {
 // Connection describes a connection that comes into use.
 type Connection struct {
 	DialledAt time.Duration // before its dial began
+	Epoch     uint64        // in which witnesses have named its server for that dial
 	Anonymous bool          // its server shows no run id
 	Askable   bool          // somebody can be asked whether the address has moved
 	Vouchable bool          // and their answer may be [Vouched]
@@ -74,6 +75,7 @@ type Event struct {
 	Answer  Answer
 	Check   int
 	Finding Finding
+	Epoch   uint64 // in which witnesses have named the server, with Vouched or SameServer
 	Err     error
 }
 

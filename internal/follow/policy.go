@@ -9,7 +9,7 @@ import (
 const (
 	// ProofLasts is for how long the failover guard relies on a proof. It counts from before the dial
 	// or the question, and applies to calls that begin within it: a lock's validity also counts from
-	// there, so it does not matter when the call is sent or executed.
+	// there, so the pause on a new master outlasts the lock whenever the call is executed.
 	ProofLasts = time.Second
 	// Settled is the age from which a connection is no longer a recent attempt to reach the server.
 	Settled = 500 * time.Millisecond
@@ -62,7 +62,7 @@ func (c *connection) idleBefore(call Call) time.Duration {
 // Connect starts over with a connection. Results for earlier ones must not be reported any more.
 func (p *Policy) Connect(c Connection, v View) {
 	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, lockedAt: v.Now, askAt: v.Now + askEvery}
-	p.conn.proof = proof{at: c.DialledAt, byWitnesses: c.Vouchable}
+	p.conn.proof = proof{at: c.DialledAt, epoch: c.Epoch, byWitnesses: c.Vouchable}
 	if c.Elected {
 		p.conn.proof = proof{at: never, byWitnesses: true}
 	}
@@ -93,7 +93,7 @@ func (p *Policy) Handle(e Event, v View) (a Action) {
 	case Announced:
 		p.announced(&a, v)
 	case Answered:
-		p.answered(&a, e.Answer, e.Err, v)
+		p.answered(&a, e, v)
 	case Checked:
 		p.checked(&a, e, v)
 	case Drained:

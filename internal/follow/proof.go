@@ -15,6 +15,7 @@ const never = -1 << 62
 // proof is what the guards know of whether the address still leads to the server of the connection.
 type proof struct {
 	at          time.Duration // it did so at this time, or later
+	epoch       uint64        // in which witnesses named the server then
 	byWitnesses bool          // a question is likely to renew the proof, so that no check is needed
 	awaited     int           // no key is set until this check, or a later one, has reached the server; 0: none
 
@@ -25,6 +26,12 @@ type proof struct {
 // Failure returns why the latest question or check has brought no proof. It is nil if none has failed
 // since the last proof.
 func (p *Policy) Failure() error { return p.conn.proof.failure }
+
+// Epoch returns the config epoch in which witnesses have named the server for the latest proof.
+func (p *Policy) Epoch() uint64 { return p.conn.proof.epoch }
+
+// ProvenUntil returns the last moment at which a call may begin under the latest proof.
+func (p *Policy) ProvenUntil() time.Duration { return p.conn.proof.at + ProofLasts }
 
 // AwaitsWitnesses reports whether the next proof is expected from a question, and not from a check.
 func (p *Policy) AwaitsWitnesses() bool {
@@ -38,7 +45,7 @@ func (p *Policy) awaitsCheck(c Call) bool {
 }
 
 func (p *Policy) proven(c Call) bool {
-	return !p.awaitsCheck(c) && (!p.needsProof(c) || c.Began <= p.conn.proof.at+ProofLasts)
+	return !p.awaitsCheck(c) && (!p.needsProof(c) || c.Began <= p.ProvenUntil())
 }
 
 // proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
@@ -71,18 +78,21 @@ func (p *Policy) scriptsLost(a *Action, v View) {
 }
 
 // reached notes that a check has led to the server of the connection.
-func (p *Policy) reached(c *check) {
+func (p *Policy) reached(c *check, epoch uint64) {
 	if c.number >= p.conn.proof.awaited {
 		p.conn.proof.awaited = 0
 	}
 	if !p.conn.Elected {
-		p.proved(c.began)
+		p.proved(c.began, epoch)
 	}
 }
 
-func (p *Policy) proved(at time.Duration) {
-	old := p.conn.proof
-	p.conn.proof = proof{at: max(old.at, at), byWitnesses: old.byWitnesses, awaited: old.awaited}
+func (p *Policy) proved(at time.Duration, epoch uint64) {
+	pr := &p.conn.proof
+	if at >= pr.at {
+		pr.at, pr.epoch = at, epoch
+	}
+	pr.failure, pr.pause, pr.retryAt = nil, 0, 0
 }
 
 func (p *Policy) disproved(why error, v View) {

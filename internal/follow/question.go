@@ -40,22 +40,22 @@ func (p *Policy) announced(a *Action, v View) {
 	}
 }
 
-func (p *Policy) answered(a *Action, answer Answer, err error, v View) {
+func (p *Policy) answered(a *Action, e Event, v View) {
 	asked := p.conn.question
 	p.conn.question, p.conn.askAt = question{}, v.Now+askEvery
 	switch {
-	case err != nil:
-		p.disproved(err, v)
-	case answer == Vouched:
+	case e.Err != nil:
+		p.disproved(e.Err, v)
+	case e.Answer == Vouched:
 		p.conn.proof.byWitnesses = true
-		p.proved(asked.began)
+		p.proved(asked.began, e.Epoch)
 	default:
 		p.conn.proof.byWitnesses = p.conn.Elected
 	}
 	switch {
-	case answer == Deposed:
+	case e.Answer == Deposed:
 		a.Do |= Divert
-	case answer == Moved:
+	case e.Answer == Moved:
 		p.moved(a, asked.holdUntil, v)
 	case asked.phase == overtaken:
 		p.ask(a, false, v)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,8 @@ import (
 // A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags =>
 // steps". The node timeout is 400 ms, and a random pause is as long as it can be. Settings and flags
 // of the view stay in force. Before each line the policy is woken as often as it has asked for, and
-// the steps of that come first. The event "may" only shows the permit for a call.
+// the steps of that come first. The event "may" only shows the permit for a call, and "epoch"
+// that of the proof.
 type scenario struct {
 	policy follow.Policy
 	view   follow.View
@@ -93,6 +95,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.Uint64Var(&v.Replies, "replies", v.Replies, "")
 	f.BoolVar(&v.Late, "late", v.Late, "")
 	f.BoolVar(&v.Worked, "worked", v.Worked, "")
+	f.Uint64Var(&e.Epoch, "in-epoch", 0, "")
 	f.IntVar(&e.Check, "check", e.Check, "")
 	choices(f, &e.Err, map[string]error{"failed": errors.New("failed")})
 	choices(f, &e.Call.Effect, effects)
@@ -103,7 +106,10 @@ func (s *scenario) play(t *testing.T, words []string) string {
 
 	switch {
 	case words[1] == "connect":
+		c.Epoch = e.Epoch
 		p.Connect(c, *v)
+	case words[1] == "epoch":
+		done = append(done, strconv.FormatUint(p.Epoch(), 10))
 	case words[1] == "may":
 		done = append(done, permits[p.MaySend(e.Call)])
 	case e.Kind != follow.Used || !p.Passes(e.Call):

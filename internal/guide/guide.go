@@ -30,14 +30,22 @@ type Guide struct {
 type Destination struct {
 	// Ways are tried in turn. There is at least one.
 	Ways []topology.Way
+	// Epoch is the config epoch in which Sentinels have named the server, if Judge is set.
+	Epoch uint64
 	// Admit, unless it is nil, returns an error if the server that was reached must carry no locks.
 	Admit func(context.Context, topology.Server) error
 	// Judge, unless it is nil, asks witnesses whether that server is still the one that is meant. It
 	// takes the place of pool.Config.Moved.
-	Judge func(context.Context, topology.Server) (follow.Answer, error)
+	Judge func(context.Context, topology.Server) (Verdict, error)
 	// Elect asks the members of a cluster whether the server with a node id owns the slot of the
 	// locks. The failover guard needs it on a cluster.
-	Elect func(ctx context.Context, nodeID string) (follow.Answer, error)
+	Elect func(ctx context.Context, nodeID string) (Verdict, error)
+}
+
+// A Verdict is what witnesses say of a server.
+type Verdict struct {
+	Answer follow.Answer
+	Epoch  uint64 // with [follow.Vouched]: the config epoch in which they name it
 }
 
 // Access replaces the fields of the same names in pool.Config, and the login in its address.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/errtext"
-	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -87,7 +86,7 @@ func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination,
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	admit := func(ctx context.Context, s topology.Server) error { return n.admit(ctx, endpoint, s) }
-	elect := func(ctx context.Context, id string) (follow.Answer, error) { return n.elect(ctx, endpoint, id) }
+	elect := func(ctx context.Context, id string) (guide.Verdict, error) { return n.elect(ctx, endpoint, id) }
 	return guide.Destination{Ways: n.view.Ways(endpoint), Admit: admit, Elect: elect}, nil
 }
 

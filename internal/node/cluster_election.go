@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/internal/topology"
@@ -27,25 +28,25 @@ type elections struct {
 
 // elect finds out whether most members name the server with a node id as the owner of the locks'
 // slot. A connection has reached that server at the endpoint. The slot goes to whom they name.
-func (n *cluster) elect(ctx context.Context, endpoint, id string) (follow.Answer, error) {
+func (n *cluster) elect(ctx context.Context, endpoint, id string) (guide.Verdict, error) {
 	owner, err := n.holdElection(ctx)
 	if err != nil {
-		return follow.Unmoved, err
+		return guide.Verdict{}, err
 	}
 	if owner.ID == id {
 		n.mu.Lock()
 		routed := n.view.Routed(cmp.Or(owner.Endpoint, endpoint))
 		n.mu.Unlock()
-		return follow.Vouched, n.install(routed)
+		return guide.Verdict{Answer: follow.Vouched, Epoch: owner.Epoch}, n.install(routed)
 	}
 	if owner.Endpoint == "" {
-		return follow.Unmoved, errors.New("the cluster's members know no address for the owner of the locks' slot")
+		return guide.Verdict{}, errors.New("the cluster's members know no address for the owner of the locks' slot")
 	}
 	deposed := fmt.Errorf("most of the cluster's members name %s as the owner of the locks' slot", owner.Endpoint)
 	if owner.Endpoint == endpoint {
-		return follow.Moved, deposed // The address has come to lead to another member.
+		return guide.Verdict{Answer: follow.Moved}, deposed // The address has come to lead to another member.
 	}
-	return follow.Deposed, cmp.Or(n.install(owner.Endpoint), deposed)
+	return guide.Verdict{Answer: follow.Deposed}, cmp.Or(n.install(owner.Endpoint), deposed)
 }
 
 // install routes the locks' slot to the winner of an election.
@@ -75,7 +76,7 @@ type ballot struct {
 }
 
 // holdElection carries out a [topology.Election], within the node timeout.
-func (n *cluster) holdElection(ctx context.Context) (slots.Member, error) {
+func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.patience)
 	defer cancel()
 	ballots, slowness, slow := make(chan ballot), time.After(n.patience/8), false

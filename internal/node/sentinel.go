@@ -78,22 +78,23 @@ func (g *group) locate(ctx context.Context, endpoint string) (guide.Destination,
 	}
 	return guide.Destination{
 		Ways:  m.Ways(),
+		Epoch: m.Epoch(),
 		Admit: func(_ context.Context, s topology.Server) error { return m.Admit(s) },
-		Judge: func(ctx context.Context, s topology.Server) (follow.Answer, error) { return g.judge(ctx, m, s) },
+		Judge: func(ctx context.Context, s topology.Server) (guide.Verdict, error) { return g.judge(ctx, m, s) },
 	}, nil
 }
 
 // judge asks about the server s, which a connection has reached as the master old.
-func (g *group) judge(ctx context.Context, old topology.Master, s topology.Server) (follow.Answer, error) {
+func (g *group) judge(ctx context.Context, old topology.Master, s topology.Server) (guide.Verdict, error) {
 	switch m, err := g.poll(ctx); {
 	case err != nil:
-		return follow.Unmoved, err
+		return guide.Verdict{}, err
 	case m.Replaces(old, s):
-		return follow.Moved, nil
+		return guide.Verdict{Answer: follow.Moved}, nil
 	case m.Vouches(s):
-		return follow.Vouched, nil
+		return guide.Verdict{Answer: follow.Vouched, Epoch: m.Epoch()}, nil
 	}
-	return follow.Unmoved, nil
+	return guide.Verdict{Answer: follow.Unmoved}, nil
 }
 
 // poll asks the Sentinels for their master. It uses no answer from before the call.

@@ -30,8 +30,8 @@ func (g Guard) Protect(c *Call) *Call {
 	keys := c.keys
 	protected := *c
 	protected.Script, protected.keys = c.Script.guarded, keys+1
-	protected.Size += len(g.marker()) + 2*argSize
-	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause)})
+	protected.Size += len(g.marker()) + 3*argSize
+	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause), noTerm})
 	return &protected
 }
 
@@ -55,7 +55,36 @@ func (g Guard) lingering(c *Call) *Call {
 }
 
 // Check asks for a [GuardState]. It starts the pause if nobody has noticed a failover yet.
-func (g Guard) Check() *Call { return newCall(guarded, []string{g.marker()}, milliseconds(g.Pause)) }
+func (g Guard) Check() *Call {
+	return newCall(guarded, []string{g.marker()}, milliseconds(g.Pause), noTerm)
+}
+
+// A Term is a period in which Sentinels or the members of a cluster name one master without a break.
+type Term struct {
+	Epoch uint64 // the config epoch on which a majority agrees
+	// RunID is set in a cluster, where a replica that starts from a snapshot can be promoted with the
+	// replication id that is in the marker.
+	RunID string
+}
+
+// noTerm is the argument for a server that is reached by a name or a proxy.
+const noTerm = ""
+
+func (t Term) String() string {
+	return strings.TrimSpace(strconv.FormatUint(t.Epoch, 10) + " " + t.RunID)
+}
+
+// InTerm returns a [Guard.Check], or a call from [Guard.Protect], that also begins a pause if the
+// server has last been used in another term. A call that no pause affects is returned as it is.
+func (g Guard) InTerm(c *Call, t Term) *Call {
+	if c.Script == nil || !c.Script.isGuard {
+		return c
+	}
+	with := *c
+	with.keys++
+	with.Args = slices.Concat([]any{with.keys}, c.Args[1:1+c.keys], []any{termKey(g.KeyPrefix)}, c.Args[1+c.keys:len(c.Args)-1], []any{t.String()})
+	return &with
+}
 
 // GuardState is the reply to [Guard.Check].
 type GuardState struct {

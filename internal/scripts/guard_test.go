@@ -52,6 +52,31 @@ func TestAMarkerFromTheFuturePausesNoLongerThanUsual(t *testing.T) {
 	})
 }
 
+func TestAnotherTermBeginsOnePause(t *testing.T) {
+	onNodes(t, func(n *node) {
+		n = n.forTest(n.t)
+		guard := scripts.Guard{KeyPrefix: n.prefix, Pause: time.Hour}
+		pauses := func(call *scripts.Call) bool {
+			reply, err := n.eval(n.conn, call)
+			require.NoError(n.t, err)
+			state, err := scripts.ParseGuard(reply)
+			require.NoError(n.t, err)
+			n.do("SET", call.Key, state.ReplicationID+" 0") // ends the pause
+			return state.Left > 0
+		}
+		inTerm := func(epoch uint64, runID string) *scripts.Call {
+			return guard.InTerm(guard.Check(), scripts.Term{Epoch: epoch, RunID: runID})
+		}
+		require.True(n.t, pauses(guard.Check()), "the first use")
+		require.False(n.t, pauses(inTerm(0, "")), "a group that has had no failover")
+		for _, call := range []*scripts.Call{inTerm(2, ""), inTerm(1, ""), inTerm(0, ""), inTerm(0, "a"), inTerm(0, "b")} {
+			require.True(n.t, pauses(call), call.Args)
+			require.False(n.t, pauses(guard.Check()), "a client without witnesses")
+			require.False(n.t, pauses(call), call.Args)
+		}
+	})
+}
+
 func TestAKeyOutlastsItsLockButIsNotProlongedThen(t *testing.T) {
 	guarded := func(build func([]string, string, time.Duration, scripts.Fencing) *scripts.Call) func(func(...string) []string) *scripts.Call {
 		return func(keys func(...string) []string) *scripts.Call {

@@ -39,6 +39,11 @@ const (
 	guardPrefix   = Reserved + "guard:" // followed by the key prefix, since it serves all locks
 )
 
+// termKey returns the key in which the failover guard of a key prefix keeps the [Term]. The ACLs of
+// earlier releases allow only one key that begins with guardPrefix, so this one is among the claims.
+// No lock has it: the claim of a key with an escapeMark ends in a number.
+func termKey(keyPrefix string) string { return calledPrefix + keyPrefix + escapeMark + "term" }
+
 // Permit returns the name or key of a permit, given that of its semaphore. Numbers begin with 1.
 func Permit(semaphore string, number int) string { return semaphore + "/" + strconv.Itoa(number) }
 

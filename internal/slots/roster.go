@@ -21,12 +21,13 @@ type Entry struct {
 	ReplicaOf  string   // the id of its master; empty unless it is a replica
 	Failing    bool     // that server takes it for down
 	NoFailover bool     // it has cluster-replica-no-failover set
+	Epoch      uint64   // its config epoch, which decides between two claims to a slot
 }
 
 // ParseRoster reads the reply to CLUSTER NODES of the server at the endpoint from. It leaves out
 // servers that are only being introduced, since their ids are provisional.
 func ParseRoster(text, from string) Roster {
-	const id, address, flags, master, firstSlot = 0, 1, 2, 3, 8
+	const id, address, flags, master, epoch, firstSlot = 0, 1, 2, 3, 6, 8
 	var r Roster
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
@@ -34,6 +35,7 @@ func ParseRoster(text, from string) Roster {
 			continue
 		}
 		e := Entry{Member: Member{ID: fields[id]}}
+		e.Epoch, _ = strconv.ParseUint(fields[epoch], 10, 64) // A server without epochs stays at 0.
 		set := strings.Split(fields[flags], ",")
 		if e.Failing = slices.Contains(set, "fail") || slices.Contains(set, "fail?"); slices.Contains(set, "slave") {
 			e.ReplicaOf = fields[master]
@@ -85,14 +87,14 @@ func parseRange(field string) (r Range, ok bool) {
 	return r, errFirst == nil && errLast == nil
 }
 
-// OwnerOf returns the member that owns a slot, or the zero Member.
-func (r Roster) OwnerOf(slot int) Member {
+// OwnerOf returns the member that owns a slot, or the zero Entry.
+func (r Roster) OwnerOf(slot int) Entry {
 	for _, e := range r.Entries {
 		if slices.ContainsFunc(e.Slots, func(owned Range) bool { return owned.First <= slot && slot <= owned.Last }) {
-			return e.Member
+			return e
 		}
 	}
-	return Member{}
+	return Entry{}
 }
 
 // Holders returns the ids of the members that own a slot, or are receiving one from this server.

@@ -17,6 +17,9 @@ type count struct {
 	claims []Claim // one for each Sentinel that has answered
 	size   int     // of the group
 	needed int     // votes for one master
+	// byEpoch keeps apart the claims for one server in different epochs. Another server may have been
+	// the master between them, which matters to the failover guard.
+	byEpoch bool
 }
 
 // count does not depend on the order in which the answers have come.
@@ -44,7 +47,7 @@ func (p *Poll) count() (c count) {
 	}
 	delete(ids, "")
 	c.size = max(c.size, len(ids), len(listed), len(voters))
-	c.needed = c.size/2 + 1
+	c.needed, c.byEpoch = c.size/2+1, p.group.guarded
 	if !informed {
 		c.needed = max(c.needed, quorum)
 	}
@@ -56,7 +59,8 @@ func voterOf(endpoint string, r Report) string { return cmp.Or(r.ID, r.Process, 
 
 // supporters returns the master of a claim, with all claims that name the same server.
 func (c count) supporters(claim Claim) Master {
-	agreeing := slices.DeleteFunc(slices.Clone(c.claims), func(other Claim) bool { return !claim.sameServer(other) })
+	differs := func(other Claim) bool { return !claim.sameServer(other) || c.byEpoch && other.Epoch != claim.Epoch }
+	agreeing := slices.DeleteFunc(slices.Clone(c.claims), differs)
 	return Master{claims: agreeing, majority: len(agreeing) >= c.needed}
 }
 
@@ -73,7 +77,7 @@ func (c count) majority() (Master, bool) {
 func (c count) newest() (best Master, ok bool) {
 	for _, claim := range c.claims {
 		m := c.supporters(claim)
-		switch order := cmp.Or(cmp.Compare(m.epoch(), best.epoch()), len(m.claims)-len(best.claims)); {
+		switch order := cmp.Or(cmp.Compare(m.Epoch(), best.Epoch()), len(m.claims)-len(best.claims)); {
 		case order > 0:
 			best, ok = m, true
 		case order == 0 && !slices.Contains(best.claims, claim):
@@ -133,7 +137,10 @@ func (p *Poll) failure(c count) error {
 
 // advice explains a group that is not what the URL suggests.
 func (p *Poll) advice(c count) string {
-	switch {
+	c.byEpoch = false
+	switch _, sameServer := c.majority(); {
+	case sameServer:
+		return " (they show different config epochs for it)"
 	case c.needed > c.size/2+1:
 		return " (they know fewer Sentinels than their quorum)"
 	case c.size > len(p.asked):

@@ -7,6 +7,8 @@
 //
 //   - Majority. The master is the server that most Sentinels of the group name. Without the
 //     failover guard, the highest epoch decides if no majority agrees in time.
+//   - Same epoch. Under the failover guard, the majority must also show the same config epoch. Any
+//     two majorities share a Sentinel, so a master that was replaced returns in a higher epoch.
 //   - Whole group. The group is every Sentinel that the URL lists or that a witness knows, dead or
 //     alive. Those that the URL lacks are asked at the addresses that their peers announce.
 //   - One vote. A Sentinel has one vote under all its addresses. At an announced address it must
@@ -34,7 +36,7 @@
 //
 // Under the failover guard, an [Election] also decides who owns the slot of the locks:
 //
-//   - Majority. The owner is the member that most members name, by its node id.
+//   - Majority. The owner is the member that most members name, by its node id and config epoch.
 //   - Whole cluster. The members are all that a voter knows: masters, replicas and dead ones. So an
 //     old master and its successor count the same voters.
 //   - One vote. A member has one vote under all its addresses, and a server of another cluster has none.

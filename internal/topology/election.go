@@ -34,7 +34,20 @@ type Election struct {
 
 type vote struct {
 	from  string // the endpoint
-	owner string // the id that it names; empty if it knows no owner
+	owner choice
+}
+
+// A choice is the owner that a member names. Votes for one id in different epochs do not add up: the
+// slot may have had another owner between them.
+type choice struct {
+	id    string // empty if the member knows no owner
+	epoch uint64
+}
+
+// An Owner is the result of an [Election].
+type Owner struct {
+	slots.Member
+	Epoch uint64 // its config epoch, which is higher after it has lost the slot and won it back
 }
 
 // Election begins an election for a slot.
@@ -120,24 +133,26 @@ func (e *Election) Add(endpoint string, r slots.Roster) {
 		e.hopeless = fmt.Errorf("%w: there are %d, and the limit is %d", ErrUncountable, len(e.electorate), MaxVoters)
 	}
 	if _, voted := e.votes[r.Self]; !voted {
-		e.votes[r.Self] = vote{from: endpoint, owner: r.OwnerOf(e.slot).ID}
+		owner := r.OwnerOf(e.slot)
+		e.votes[r.Self] = vote{from: endpoint, owner: choice{owner.ID, owner.Epoch}}
 	}
 }
 
-// leader returns the id that has the most votes, and their number.
-func (e *Election) leader() (id string, votes int) {
-	for _, candidate := range slices.Sorted(maps.Keys(e.electorate)) {
-		if n := len(e.supporters(candidate)); n > votes {
-			id, votes = candidate, n
+// leader returns the choice that has the most votes, and their number.
+func (e *Election) leader() (best choice, votes int) {
+	for _, voter := range slices.Sorted(maps.Keys(e.votes)) {
+		c := e.votes[voter].owner
+		if n := len(e.supporters(c)); n > votes {
+			best, votes = c, n
 		}
 	}
-	return id, votes
+	return best, votes
 }
 
-// supporters returns the endpoints of the members that name an id.
-func (e *Election) supporters(id string) (endpoints []string) {
+// supporters returns the endpoints of the members that have made a choice.
+func (e *Election) supporters(c choice) (endpoints []string) {
 	for _, v := range e.votes {
-		if v.owner == id && id != "" {
+		if v.owner == c && c.id != "" {
 			endpoints = append(endpoints, v.from)
 		}
 	}
@@ -146,25 +161,25 @@ func (e *Election) supporters(id string) (endpoints []string) {
 
 func (e *Election) needed() int { return len(e.electorate)/2 + 1 }
 
-func (e *Election) wins(id string) bool { return len(e.supporters(id)) >= e.needed() }
+func (e *Election) wins(c choice) bool { return len(e.supporters(c)) >= e.needed() }
 
 // Result ends the election, and returns the member that a majority names.
-func (e *Election) Result() (slots.Member, error) {
+func (e *Election) Result() (Owner, error) {
 	winner, votes := e.leader()
 	switch {
 	case e.hopeless != nil:
-		return slots.Member{}, e.hopeless
+		return Owner{}, e.hopeless
 	case e.wins(winner):
 		e.cluster.lastVoters = e.supporters(winner)
-		owner := e.electorate[winner]
+		owner := e.electorate[winner.id]
 		owner.Endpoint = e.cluster.endpointOf(owner)
-		return owner, nil
+		return Owner{owner, winner.epoch}, nil
 	}
 	text := fmt.Sprintf("%d of the cluster's %d members agree on the owner of slot %d, and %d must", votes, len(e.electorate), e.slot, e.needed())
 	if len(e.votes) == 0 {
 		text = fmt.Sprintf("no member of the cluster tells who owns slot %d", e.slot)
 	}
-	return slots.Member{}, &NoMasterError{text: text, cause: e.absence()}
+	return Owner{}, &NoMasterError{text: text, cause: e.absence()}
 }
 
 // Unheard reports whether every witness has failed.

@@ -66,6 +66,10 @@ func TestTheRulesOfAnElection(t *testing.T) {
 	twice["seed:1"] = twice[at("a")]
 	behindNAT := rosters{}.naming("a", "abc", all)
 	behindNAT["seed:1"] = rosterOf("f", all, "a")
+	returned := rosters{}.naming("a", all, all)
+	for _, id := range []string{"a", "b", "c"} {
+		returned[at(id)].Entries[0].Epoch = 2
+	}
 	for name, test := range map[string]struct {
 		shards  string // of the slot map, which lacks members that have failed
 		rosters rosters
@@ -74,6 +78,7 @@ func TestTheRulesOfAnElection(t *testing.T) {
 	}{
 		"a majority decides":             {"ad be cf", rosters{}.naming("a", "ab", all).naming("d", "cdef", all), "d", ""},
 		"half is no majority":            {"ad be cf", rosters{}.naming("a", "abc", all).naming("d", "def", all), "", "3 of the cluster's 6 members"},
+		"epochs do not add up":           {"ad be cf", returned, "", "3 of the cluster's 6 members"},
 		"replicas vote":                  {"ad be cf", rosters{}.naming("a", "abc", all), "", ": down"},
 		"dead members count":             {"a b c", rosters{}.naming("a", "abc", all), "", "and 4 must"},
 		"members outside the map vote":   {"a b c", rosters{}.naming("a", "abef", all), "a", ""},

@@ -134,6 +134,12 @@ func TestTheRulesOfAPoll(t *testing.T) {
 		"a new Sentinel enlarges the group":       {[]string{"a:1", "d:1"}, guarded, answers{"a:1": a(oldMaster), "d:1": says("d", oldMaster)}, "", "2 of 4"},
 		"a quorum out of reach stops no locks":    {all, guarded, answers{"a:1": suspended, "b:1": b(oldMaster)}, "old:1", ""},
 		"a group may have one Sentinel":           {one, guarded, answers{"a:1": {ID: "a", Master: oldMaster, Quorum: 1}}, "old:1", ""},
+		"the guard adds up no votes of different epochs": {all, guarded, answers{
+			"a:1": a(oldMaster), "b:1": b(topology.Claim{Endpoint: "old:1", Epoch: 3}),
+		}, "", "different config epochs"},
+		"without it, they name one master": {all, unguarded, answers{
+			"a:1": a(oldMaster), "b:1": b(topology.Claim{Endpoint: "old:1", Epoch: 3}), "c:1": c(newMaster),
+		}, "old:1", ""},
 		"a run id joins two spellings": {all, guarded, answers{
 			"a:1": a(topology.Claim{Endpoint: "10.0.0.1:1", RunID: "r"}), "b:1": b(topology.Claim{Endpoint: "name:1", RunID: "r"}),
 		}, "10.0.0.1:1", ""},

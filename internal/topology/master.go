@@ -49,7 +49,9 @@ func (m Master) Ways() []Way {
 	return ways
 }
 
-func (m Master) epoch() (highest uint64) {
+// Epoch returns the highest config epoch in the claims. Under the failover guard, all have the same.
+// It grows with each failover, even with one that returns to a master that was never demoted.
+func (m Master) Epoch() (highest uint64) {
 	for _, c := range m.claims {
 		highest = max(highest, c.Epoch)
 	}
@@ -86,5 +88,5 @@ func (m Master) Replaces(old Master, s Server) bool {
 	if m.is(s) || slices.ContainsFunc(m.claims, sameAsOld) && m.Admit(s) == nil {
 		return false
 	}
-	return m.majority || m.epoch() > old.epoch()
+	return m.majority || m.Epoch() > old.Epoch()
 }

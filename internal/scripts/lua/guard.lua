@@ -1,16 +1,23 @@
 -- guard: the failover guard, which runs before acquire or share.
 --
--- KEYS  those of that script, then the marker
--- ARGV  those of that script, then the length of the pause in ms
--- Reply its reply, or the error PAUSED with the ms that are left. With the marker as the only
---       key: an array of the ms that are left and the replication id
+-- KEYS  those of that script, then the marker, then (with a term) the key of the term
+-- ARGV  those of that script, then the length of the pause in ms, then the term or ''
+-- Reply its reply, or the error PAUSED with the ms that are left. Without keys of that script:
+--       an array of the ms that are left and the replication id
 --
--- The marker holds the server's replication id and the time when a client first saw it. A promotion
+-- The marker holds the server's replication id and the time when the last pause began. A promotion
 -- or a restart changes the id, and FLUSHALL deletes the marker. Either way locks may be forgotten,
 -- and none is granted until they have expired. The run id would miss a failover and back.
+--
+-- A master that is replaced and chosen again without a demotion keeps its id. Only the term shows
+-- that, which clients learn from the Sentinels or the cluster. Any other term begins a pause, even
+-- a lower one, because epochs start over in a new group. The term has a key of its own, since
+-- earlier releases rewrite a marker that has another format.
 
 local paused
 do
+  local term = table.remove(ARGV)
+  local term_key = term ~= '' and table.remove(KEYS)
   local marker, pause = table.remove(KEYS), tonumber(table.remove(ARGV))
   local info = redis.pcall('INFO', 'replication')
   if type(info) ~= 'string' then
@@ -30,11 +37,13 @@ do
     return redis.error_reply('NOGUARD the failover guard cannot work: scripts may not call TIME')
   end
   local now = time[1] * 1000 + math.floor(time[2] / 1000)
+  local other_term = term_key and (redis.call('GET', term_key) or '0') ~= term
   local seen, since = string.match(redis.call('GET', marker) or '', '^(%w+) (%d+)$')
   -- A marker from the future, after the clock was set back, must not pause for longer than usual.
-  if seen ~= id or tonumber(since) > now then
+  if seen ~= id or other_term or tonumber(since) > now then
     since = now
     redis.call('SET', marker, string.format('%s %.0f', id, now))
+    if other_term then redis.call('SET', term_key, term) end
   end
   local left = math.max(since + pause - now, 0)
   if #KEYS == 0 then return {left, id} end

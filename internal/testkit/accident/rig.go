@@ -41,6 +41,7 @@ type Rig struct {
 	cluster   *servers.Cluster
 	seeds     []*servers.Server // the members that the cluster's URL lists
 	others    [2]shard          // the shards of a guarded cluster that do not have the locks
+	givenAway int               // how many neighbours of the locks' slot have left its first shard for good
 }
 
 // A view is a place from which clients see the servers.

@@ -45,7 +45,8 @@ func harmlessToAShard() []Accident {
 	return []Accident{
 		{"planned failover of the shard", inStep, func(r *Rig) { r.handOver("FAILOVER") }, intact},
 		{"the locks' slot moves", inStep, (*Rig).moveLockSlot, intact},
-		{"other slots move out of the shard and back", inStep, moveOtherSlots, unnoticed},
+		{"other slots move out of the shard", inStep, giveSlotsAway, unnoticed},
+		{"other slots move out of the shard and back", inStep, lendSlots, intact}, // An import raises the epoch.
 		{"another shard's master crashes", inStep, func(r *Rig) {
 			r.step(r.others[0].master.Kill)
 			r.others[0] = r.electReplica(r.others[0])
@@ -78,23 +79,35 @@ func wakeCutOff(r *Rig) {
 	r.step(old.Thaw)
 }
 
-// moveOtherSlots also brings the slots back, since an import changes the epoch of the locks' master.
-// It takes the neighbours of lockSlot from the shard that has had them since the start.
-func moveOtherSlots(r *Rig) {
-	const count = 10
-	move := func(from, to *servers.Server) {
-		for slot := lockSlot + 1; slot <= lockSlot+count; slot++ {
-			r.step(func() error { return servers.MoveSlot(slot, from, to, 0) })
-		}
-		// A replica that took over before it heard of a slot would leave that slot to its old master.
-		for slot := lockSlot + 1; slot <= lockSlot+count; slot++ {
-			r.awaitOwner(slot, to)
-		}
+// movedSlots is how many neighbours of lockSlot an accident moves.
+const movedSlots = 10
+
+func giveSlotsAway(r *Rig) {
+	r.moveNeighbours(r.homeAndAway())
+	r.givenAway += movedSlots
+}
+
+func lendSlots(r *Rig) {
+	home, away := r.homeAndAway()
+	r.moveNeighbours(home, away)
+	r.moveNeighbours(away, home)
+}
+
+// homeAndAway returns the master of the shard that had lockSlot at the start, and that of another.
+func (r *Rig) homeAndAway() (home, away *servers.Server) {
+	if first := r.seeds[:2]; r.master != first[0] && r.master != first[1] { // The locks' slot has moved.
+		return r.others[0].master, r.master
 	}
-	home, away := r.master, r.others[0].master
-	if first := r.seeds[:2]; home != first[0] && home != first[1] { // The locks' slot has moved.
-		home, away = away, home
+	return r.master, r.others[0].master
+}
+
+func (r *Rig) moveNeighbours(from, to *servers.Server) {
+	first := lockSlot + 1 + r.givenAway
+	for slot := first; slot < first+movedSlots; slot++ {
+		r.step(func() error { return servers.MoveSlot(slot, from, to, 0) })
 	}
-	move(home, away)
-	move(away, home)
+	// A replica that took over before it heard of a slot would leave that slot to its old master.
+	for slot := first; slot < first+movedSlots; slot++ {
+		r.awaitOwner(slot, to)
+	}
 }

@@ -115,6 +115,10 @@ func (c *Cluster) startMember() (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Masters with equal epochs would raise them at some later moment, which pauses the failover guard.
+	if _, err := s.Do("CLUSTER", "SET-CONFIG-EPOCH", len(c.members)+1); err != nil {
+		return nil, err
+	}
 	ip, number, _ := net.SplitHostPort(s.Addr())
 	for _, other := range c.members {
 		if _, err := other.Do("CLUSTER", "MEET", ip, number, announcedBus); err != nil {

@@ -218,13 +218,21 @@ func (s *Store) pttl(e entry) int64 {
 }
 
 func (s *Store) guard(keys, args []string, reader bool) any {
+	term, termKey, otherTerm := args[len(args)-1], "", false
+	if args = args[:len(args)-1]; term != "" {
+		keys, termKey = keys[:len(keys)-1], keys[len(keys)-1]
+		otherTerm = cmp.Or(s.keys[termKey].value, "0") != term
+	}
 	marker, pause := keys[len(keys)-1], integer(args[len(args)-1])
 	keys, args = keys[:len(keys)-1], args[:len(args)-1]
 	now := s.clock(time.Now()).UnixMilli()
 	seen, since, _ := strings.Cut(s.keys[marker].value, " ")
-	if seen != s.ReplicationID || integer(since) < 0 || integer(since) > now {
+	if seen != s.ReplicationID || otherTerm || integer(since) < 0 || integer(since) > now {
 		since = strconv.FormatInt(now, 10)
 		s.Set(marker, s.ReplicationID+" "+since, 0)
+	}
+	if otherTerm {
+		s.Set(termKey, term, 0)
 	}
 	left := max(integer(since)+pause-now, 0)
 	if len(keys) == 0 {

@@ -303,11 +303,15 @@ func (p *pair) equalSets(after *scripts.Call, sets ...string) {
 func (p *pair) run(call *scripts.Call) any {
 	p.t.Helper()
 	r := p.random
+	guard := scripts.Guard{Pause: 20 * time.Millisecond, Linger: p.ttl() / 4}
 	if r.IntN(3) == 0 {
-		call = scripts.Guard{Pause: 20 * time.Millisecond, Linger: p.ttl() / 4}.Protect(call)
+		call = guard.Protect(call)
 	}
 	for call.Bare != nil && r.IntN(3) == 0 {
 		call = call.Bare
+	}
+	if r.IntN(2) == 0 {
+		call = guard.InTerm(call, scripts.Term{Epoch: r.Uint64N(10) / 9})
 	}
 	var text []string
 	for _, arg := range call.Args {
