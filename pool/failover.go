@@ -52,8 +52,9 @@ var errNoGuard = errors.New("the failover guard cannot work")
 
 func (p *Pool) guard() scripts.Guard {
 	pause := p.config.FailoverGuard + follow.ProofLasts + addressLag
-	// An old master misses the renewals on the new one. It must keep the key for as long as a rival's
-	// attempt can still reach it.
+	// An old master misses the renewals on the new one. It must keep the key for as long as a rival can
+	// have a proof of it; see late_grant.go. The timeout is for rivals of earlier releases, which accept
+	// a grant for that much longer.
 	linger := addressLag + follow.ProofLasts + p.config.Timeout
 	// The server's clock may be faster than that of a lock's holder.
 	return scripts.Guard{KeyPrefix: p.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}

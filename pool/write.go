@@ -129,9 +129,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			unsent.add(Result{Err: err}, c)
 			continue
 		}
-		c.sent, c.expired, c.slotted = now, false, p.slotted
+		c.sent, c.expired, c.slotted, c.epoch = now, false, p.slotted, p.follower.Epoch()
 		p.flight.push(c)
-		c.Script = p.inTerm(c.Script, l, p.follower.Epoch()) // If it is sent again, the term may be another.
+		c.Script = p.inTerm(c.Script, l, c.epoch) // If it is sent again, the term may be another.
 		l.batch = append(l.batch, c)
 	}
 	if p.window.sample == 0 && len(l.batch) > 0 && p.flight.len() > p.window.size/2 {

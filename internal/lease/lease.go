@@ -12,7 +12,8 @@
 //  2. It sends the commands to each node in the order in which they were returned,
 //     with two exceptions. An Acquire that waits to be sent may be overtaken by
 //     later commands. A command that is sent again, after NOSCRIPT for instance,
-//     goes behind those that were sent meanwhile.
+//     goes behind those that were sent meanwhile. So does the reply to an Acquire
+//     that the failover guard verifies, unless Release was called before it came.
 //  3. It calls Answer exactly once for each node of each command. The replies of one
 //     node come in the order in which it got the commands; only Unsent may come at
 //     any time. When a connection is lost, all that was in flight is reported before

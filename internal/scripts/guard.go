@@ -59,6 +59,14 @@ func (g Guard) Check() *Call {
 	return newCall(guarded, []string{g.marker()}, milliseconds(g.Pause), noTerm)
 }
 
+// Verify is a [Guard.Check] on which a lock depends. It has the effect of a renewal, so that it is sent
+// only to a server for which there is a proof.
+func (g Guard) Verify() *Call {
+	call := g.Check()
+	call.Effect = Prolongs
+	return call
+}
+
 // A Term is a period in which Sentinels or the members of a cluster name one master without a break.
 type Term struct {
 	Epoch uint64 // the config epoch on which a majority agrees
