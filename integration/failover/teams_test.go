@@ -66,14 +66,21 @@ func withReader(reader int) accident.Library {
 	opened := 0
 	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
 		if opened++; opened == reader {
-			return openReader(site, ttl)
+			return reading(guardFor(ttl))(site, ttl)
 		}
 		return accident.Redlock(guardFor(ttl))(site, ttl)
 	}
 }
 
-func openReader(site accident.Site, ttl time.Duration) (*accident.Client, error) {
-	l, err := site.Locker(guardFor(ttl), redlock.WithTTL(ttl), redlock.WithAutoRenew(true))
+// reading returns a library whose clients are readers.
+func reading(opts ...redlock.Option) accident.Library {
+	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+		return openReader(site, append([]redlock.Option{redlock.WithTTL(ttl), redlock.WithAutoRenew(true)}, opts...))
+	}
+}
+
+func openReader(site accident.Site, opts []redlock.Option) (*accident.Client, error) {
+	l, err := site.Locker(opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -92,19 +99,21 @@ func openReader(site accident.Site, ttl time.Duration) (*accident.Client, error)
 
 // withDo returns a team that locks as the README's first program does.
 func withDo(opts ...redlock.Option) accident.Library {
-	return func(site accident.Site, ttl time.Duration) (*accident.Client, error) {
-		l, err := site.Locker(append([]redlock.Option{redlock.WithTTL(ttl)}, opts...)...)
+	return func(site accident.Site, lockTTL time.Duration) (*accident.Client, error) {
+		l, err := site.Locker(append([]redlock.Option{redlock.WithTTL(lockTTL)}, opts...)...)
 		if err != nil {
 			return nil, err
 		}
-		try := func(ctx context.Context, name string) (*accident.Hold, error) { return do(ctx, l, name) }
+		try := func(ctx context.Context, name string) (*accident.Hold, error) {
+			// The wait is bounded, because a rival must also get to the lock that is passed around.
+			return do(ctx, l, name, redlock.WithMaxWait(ttl/4))
+		}
 		return &accident.Client{Try: try, Close: func() { _ = l.Close() }}, nil
 	}
 }
 
-// do returns once Do has called its function, which runs until the Hold is released. The wait is
-// bounded, because a rival must also get to the lock that is passed around.
-func do(ctx context.Context, l *redlock.Locker, name string) (*accident.Hold, error) {
+// do returns once Do has called its function, which runs until the Hold is released.
+func do(ctx context.Context, l *redlock.Locker, name string, opts ...redlock.LockOption) (*accident.Hold, error) {
 	entered, leave, returned := make(chan *accident.Hold), make(chan struct{}), make(chan struct{})
 	work := func(ctx context.Context, k *redlock.Lock) error {
 		entered <- &accident.Hold{
@@ -118,7 +127,7 @@ func do(ctx context.Context, l *redlock.Locker, name string) (*accident.Hold, er
 	var err error
 	go func() {
 		defer close(returned)
-		err = l.Do(ctx, name, work, redlock.WithMaxWait(ttl/4))
+		err = l.Do(ctx, name, work, opts...)
 	}()
 	select {
 	case h := <-entered:

@@ -1,12 +1,6 @@
 package accident
 
-import (
-	"os"
-	"path/filepath"
-	"slices"
-
-	"github.com/gomodule/redigo/redis"
-)
+import "slices"
 
 // An Accident happens to a [Rig] while a lock is held.
 type Accident struct {
@@ -94,12 +88,6 @@ func crash(r *Rig) {
 }
 
 func restartEmpty(r *Rig) {
-	r.step(func() error {
-		config, err := redis.StringMap(r.master.Do("CONFIG", "GET", "dir"))
-		if err != nil {
-			return err
-		}
-		return os.RemoveAll(filepath.Join(config["dir"], "dump.rdb"))
-	})
+	r.step(func() error { return r.master.RemoveFile("dump.rdb") })
 	r.step(r.master.Restart)
 }

@@ -27,6 +27,7 @@ func (t *Tally) Add(other Tally) {
 // machine can make it miss one but not invent one.
 type judge struct {
 	name   string
+	report func(violation string) // is told of each as it happens; may be nil
 	timing sync.WaitGroup
 
 	mu      sync.Mutex
@@ -45,13 +46,27 @@ func (j *judge) see(h *Hold) {
 	j.tally.Grants++
 	if len(j.holders) > 0 {
 		j.tally.TwoHolders++
+		j.found("two holders")
 		earlier, began := j.holders[0], time.Now()
 		j.timing.Go(func() { j.timeOverlap(earlier, began) })
 	}
 	if h.Fence != 0 && h.Fence <= j.fence {
 		j.tally.StaleFences++
+		j.found("a fencing number that has not grown")
 	}
 	j.holders, j.fence = append(j.holders, h), max(j.fence, h.Fence)
+}
+
+func (j *judge) found(violation string) {
+	if j.report != nil {
+		j.report(violation)
+	}
+}
+
+func (j *judge) grants() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.tally.Grants
 }
 
 func (j *judge) timeOverlap(earlier *Hold, began time.Time) {

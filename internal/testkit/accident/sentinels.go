@@ -67,10 +67,14 @@ func (r *Rig) startSentinel() (*servers.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	// By default a repair takes 10 s, and a Sentinel that a busy machine has stalled for 2 s stops
-	// acting for 30 s. Before Redis 7 neither can be changed.
-	_, _ = s.Do("SENTINEL", "DEBUG", "info-period", 500, "tilt-trigger", downNever)
+	hurry(s)
 	return s, nil
+}
+
+// hurry changes two settings of a Sentinel until it restarts. By default a repair takes 10 s, and a
+// Sentinel that a busy machine has stalled for 2 s stops acting for 30 s.
+func hurry(sentinel *servers.Server) {
+	_, _ = sentinel.Do("SENTINEL", "DEBUG", "info-period", 500, "tilt-trigger", downNever) // It needs Redis 7.
 }
 
 // elect lets some Sentinels find out that the master is down, and elect a leader to replace it.

@@ -129,6 +129,9 @@ func (s *Server) Restart() error {
 	return s.launch()
 }
 
+// RemoveFile deletes one of the server's files, such as "dump.rdb", if it exists.
+func (s *Server) RemoveFile(name string) error { return os.RemoveAll(filepath.Join(s.dir, name)) }
+
 // Reinstall is [Server.Restart] with new settings and without the files, so that the address leads
 // to an unrelated, empty server. It is not for Sentinels.
 func (s *Server) Reinstall(settings ...string) error {
