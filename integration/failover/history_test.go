@@ -22,6 +22,7 @@ import (
 var (
 	histories = flag.Int("histories", 10, "how many random histories are played behind Sentinels; two fifths as many are played on clusters")
 	atOnce    = flag.Int("at-once", 24, "how many histories are played at once")
+	showSteps = flag.Bool("steps", false, "logs the steps of every history, and not only of one that fails")
 )
 
 func TestTheGuardKeepsOneHolderThroughRandomHistories(t *testing.T) {
@@ -50,6 +51,7 @@ func playHistories(t *testing.T, setup accident.Setup, first uint64, n int, runn
 	var wg sync.WaitGroup
 	for i := range played {
 		running <- struct{}{}
+		time.Sleep(time.Second) // Starting servers takes far more CPU than a history does later.
 		wg.Go(func() {
 			defer func() { <-running }()
 			seed := first + uint64(i)
@@ -78,7 +80,7 @@ func playHistory(t *testing.T, setup accident.Setup, seed uint64) accident.Histo
 	for i, tally := range h.Tallies {
 		assert.Zero(t, tally.TwoHolders+tally.StaleFences, "team %q: %+v", teams[i].Name, tally)
 	}
-	if t.Failed() {
+	if t.Failed() || *showSteps {
 		t.Log("\n" + strings.Join(h.Log, "\n"))
 	}
 	return h

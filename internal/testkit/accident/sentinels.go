@@ -67,14 +67,16 @@ func (r *Rig) startSentinel() (*servers.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	hurry(s)
+	// By default a repair takes 10 s. Before Redis 7 that cannot be changed.
+	_, _ = s.Do("SENTINEL", "DEBUG", "info-period", 500)
+	ignoreStalls(s)
 	return s, nil
 }
 
-// hurry changes two settings of a Sentinel until it restarts. By default a repair takes 10 s, and a
-// Sentinel that a busy machine has stalled for 2 s stops acting for 30 s.
-func hurry(sentinel *servers.Server) {
-	_, _ = sentinel.Do("SENTINEL", "DEBUG", "info-period", 500, "tilt-trigger", downNever) // It needs Redis 7.
+// ignoreStalls keeps a Sentinel at work until it restarts. By default, one that has been stalled for
+// 2 s, as on a busy machine, stops acting for 30 s.
+func ignoreStalls(sentinel *servers.Server) {
+	_, _ = sentinel.Do("SENTINEL", "DEBUG", "tilt-trigger", downNever) // It needs Redis 7.
 }
 
 // elect lets some Sentinels find out that the master is down, and elect a leader to replace it.

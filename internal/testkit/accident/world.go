@@ -171,7 +171,7 @@ func (w *world) start(h *host) (string, error) {
 	}
 	err := h.Restart()
 	if err == nil && h.sentinel {
-		hurry(h.Server)
+		ignoreStalls(h.Server)
 	}
 	return what, err
 }

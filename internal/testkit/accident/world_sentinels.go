@@ -20,7 +20,7 @@ type sentinelWorld struct {
 }
 
 func startSentinelWorld(w *world, lab *servers.Lab) (kind, error) {
-	g, err := lab.Group(MasterName, pick(w.random, []int{1, 1, 1, 2, 2, 3}), pick(w.random, []int{3, 3, 3, 5}))
+	g, err := lab.Group(MasterName, pick(w.random, []int{1, 1, 1, 2, 2, 3}), pick(w.random, []int{3, 3, 3, 3, 3, 5}))
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func startSentinelWorld(w *world, lab *servers.Lab) (kind, error) {
 		w.hosts = append(w.hosts, &host{Server: s, name: fmt.Sprint("server", i)})
 	}
 	for i, s := range g.Sentinels {
-		hurry(s)
+		ignoreStalls(s)
 		w.hosts = append(w.hosts, &host{Server: s, name: fmt.Sprint("sentinel", i), sentinel: true})
 	}
 	return &sentinelWorld{world: w, group: g}, nil
