@@ -123,8 +123,8 @@ hour: check-go ## use locks in every way for an hour (LENGTH) while processes an
 ACCIDENTS ?= 500
 
 .PHONY: accidents
-accidents: check-go ## test real servers with ACCIDENTS (500) random accidents behind Sentinels, and others behind a name and in clusters
-	cd integration && go test ./failover -count=1 -timeout=0 -v -accidents $(ACCIDENTS) -rigs 10 $(TESTFLAGS)
+accidents: check-go ## play ACCIDENTS (500) random histories behind Sentinels and two fifths as many on clusters, and each named accident
+	cd integration && go test ./failover -count=1 -timeout=0 -v -histories $(ACCIDENTS) $(TESTFLAGS)
 
 .PHONY: failover-table
 failover-table: check-go ## print what each accident of a replicated Redis does to this and other lock libraries

@@ -205,7 +205,8 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 //
 // While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
 // The key of a crashed holder lasts about four seconds longer than its TTL.
-// The guard keeps the key "redlock:guard:" plus the key prefix. It does not cover eviction. Where it cannot
+// The guard keeps the key "redlock:guard:" plus the key prefix, and with Sentinels or a cluster a second
+// one that begins with "redlock:called:" plus the key prefix. It does not cover eviction. Where it cannot
 // work, as without INFO in scripts or a replication id, every attempt fails with the reason.
 //
 // On a Redis Cluster the key prefix must have a hash tag, as in WithKeyPrefix("{locks}:"), so that all
