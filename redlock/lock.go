@@ -254,9 +254,8 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 	if out.notifying > 0 {
 		k.notifying.Add(-out.notifying)
 	}
-	if out.lost != nil && k.locker.reports.Enter() {
-		k.locker.config.Logger.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
-		k.locker.reports.Done()
+	if out.lost != nil {
+		k.locker.log.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)
 	}
 	for _, done := range settled {
 		if done != nil {

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/logqueue"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -22,6 +24,8 @@ type Locker struct {
 	handle
 	config      *config.Locker
 	nodes       []node.Node
+	logQueue    *logqueue.Queue
+	log         *slog.Logger // writes to that queue, so it never blocks
 	cleanup     cleanup
 	localQueues localQueues
 	queues      queues
@@ -37,7 +41,7 @@ type Locker struct {
 
 	jobs    *gate.Gate    // calls of Do; Shutdown closes it
 	ops     *gate.Gate    // what Close ends at once: all but Release and the work in Do
-	reports *gate.Gate    // calls of the observer and the logger, until Close returns
+	reports *gate.Gate    // calls of the observer, until Close returns
 	closed  chan struct{} // closed when the first Close returns
 }
 
@@ -113,8 +117,9 @@ type target struct {
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
 
-	hasTurn bool    // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
-	permit  *permit // set if the lock is a permit of a semaphore
+	tolerates time.Duration // for how long the next attempt may wait for the failover guard; 0 for a single one
+	hasTurn   bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+	permit    *permit       // set if the lock is a permit of a semaphore
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wait bool) (*Lock, error) {
@@ -220,5 +225,6 @@ func (l *Locker) Close() error {
 		pools.Go(func() { _ = p.Close() }) // it may wait for a Dial of the caller's; it returns no error
 	}
 	pools.Wait()
+	l.logQueue.Close()
 	return nil
 }

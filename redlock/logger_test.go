@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"bytes"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/logqueue"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -66,5 +68,38 @@ func TestNothingIsLoggedAfterClose(t *testing.T) {
 		synctest.Wait()
 		require.NoError(t, l.Close())
 		require.EqualValues(t, 1, log.lines.Load())
+	})
+}
+
+// blockedLog is a standard error that nobody reads until drained is closed.
+type blockedLog struct {
+	drained chan struct{}
+	text    bytes.Buffer
+}
+
+func (l *blockedLog) Write(line []byte) (int, error) {
+	<-l.drained
+	return l.text.Write(line)
+}
+
+func TestALoggerThatBlocksCostsNoLockAndDropsNoLineSilently(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const losses = logqueue.Size + 10
+		log := &blockedLog{drained: make(chan struct{})}
+		c := newCluster(t, 1)
+		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+		kept := acquired(t, l, job, redlock.WithAutoRenew(true))
+		for i := range losses {
+			<-acquired(t, l, strconv.Itoa(i), redlock.WithTTL(20*time.Millisecond)).Done()
+			synctest.Wait()
+		}
+		time.Sleep(2 * redlock.DefaultTTL)
+		require.NoError(t, kept.Err())
+
+		close(log.drained)
+		require.NoError(t, l.Close())
+		written := strings.Count(log.text.String(), "lock lost")
+		require.Less(t, written, losses)
+		require.Contains(t, log.text.String(), `the logger is too slow" lines=`+strconv.Itoa(losses-written))
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/gate"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/logqueue"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -90,6 +91,8 @@ func configure(opts []Option) (*config.Locker, error) {
 
 func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 	l := &Locker{config: c, competing: make(chan struct{}, maxCompeting), pacer: newPacer()}
+	l.logQueue = logqueue.New(c.Logger)
+	l.log = l.logQueue.Logger()
 	l.jobs, l.ops, l.reports, l.closed = gate.New(), gate.New(), gate.New(), make(chan struct{})
 	l.localQueues.byKey = make(map[localKey]*localQueue)
 	l.cleanup.leftovers = make(map[place]*leftover)
@@ -118,7 +121,7 @@ func newLocker(c *config.Locker, nodes []pool.Config) (*Locker, error) {
 func (l *Locker) nodeConfig(i int, c pool.Config) pool.Config {
 	c.Timeout, c.RestartGuard = l.config.Node.Timeout, l.config.Node.RestartGuard
 	c.FailoverGuard, c.KeyPrefix = l.config.Node.FailoverGuard, l.config.KeyPrefix
-	c.Clock, c.Logger, c.Monitor = l.config.Clock, l.config.Logger, nil
+	c.Clock, c.Logger, c.Monitor = l.config.Clock, l.log, nil
 	guide.Of(&c).Replaced = l.checker.serverReplaced
 	if len(l.config.Observers) > 0 {
 		c.Monitor = func(change pool.Change) {

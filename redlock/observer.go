@@ -137,7 +137,7 @@ func (l *Locker) observe(ctx context.Context, observe func(context.Context, any)
 	defer func() {
 		if r := recover(); r != nil {
 			l.logPanic.Do(func() {
-				l.config.Logger.Error("observer panicked", "panic", r, "event", fmt.Sprintf("%T", e), "stack", string(debug.Stack()))
+				l.log.Error("observer panicked", "panic", r, "event", fmt.Sprintf("%T", e), "stack", string(debug.Stack()))
 			})
 		}
 	}()

@@ -242,7 +242,8 @@ func WithOwner(label string) LockOption {
 
 // WithLogger sets the logger for what no returned error reports: a lock that was lost, a node that fails, forbids
 // notifications or has two addresses (at level Warn), a node that is back (Info), and the first panic of an observer (Error).
-// Its handler must return at once, as an [Observer] must: a slow one delays the replies for other locks.
+// Lines are written by a goroutine of their own, so a handler that blocks costs no lock. If more than 1,024
+// are waiting, further ones are dropped, and a later line (Error) says how many. Close waits for the rest.
 // Tokens are never logged. Default: none, except that package leader reports permanent failures to [slog.Default].
 func WithLogger(logger *slog.Logger) Option {
 	return config.Func(func(c *config.Locker) { c.Logger = logger })

@@ -6,7 +6,7 @@ import (
 	"github.com/redquorum/go-redlock/clock"
 )
 
-// agendas are those of a Locker. That of deadlines calls no observer and no logger, so a lock ends in
+// agendas are those of a Locker. That of deadlines calls no observer, so a lock ends in
 // time even if renewals are behind.
 type agendas struct {
 	deadlines agenda
@@ -63,7 +63,7 @@ func (k *Lock) disarmLocked() {
 }
 
 // endIfOver ends a lock whose deadline has come. A goroutine of its own reports that, so that a slow
-// logger holds up no other lock. It counts as an operation, for which Close waits.
+// observer holds up no other lock. It counts as an operation, for which Close waits.
 func (k *Lock) endIfOver() {
 	entered := k.locker.ops.Enter()
 	k.mu.Lock()

@@ -117,7 +117,7 @@ func (l *Locker) hint(to lease.Set, script *scripts.Call) {
 	warn := pool.ReceiverFunc(func(node int, r pool.Result) {
 		if pool.Permanent(r.Err) {
 			l.logHint.Do(func() {
-				l.config.Logger.Warn("readers and writers may not take turns", "node", l.nodes[node].Name(), "reason", r.Err)
+				l.log.Warn("readers and writers may not take turns", "node", l.nodes[node].Name(), "reason", r.Err)
 			})
 		}
 	})
