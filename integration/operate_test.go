@@ -98,6 +98,11 @@ func TestTheRightsInTheDocumentsSufficeForTheGuardBehindSentinels(t *testing.T) 
 	term, err := redis.String(master.Do("GET", "redlock:called:lock:~redlock:term"))
 	require.NoError(t, err)
 	require.Equal(t, "3", term)
+
+	_, err = master.Do("ACL", "SETUSER", "locker", "resetkeys", "~lock:*", "~redlock:guard:lock:")
+	require.NoError(t, err)
+	_, err = l.TryAcquire(t.Context(), "job")
+	require.ErrorContains(t, err, "redlock:called:lock:~redlock:term")
 }
 
 func TestTheRightsInTheDocumentsDoNotAdministerScripts(t *testing.T) {

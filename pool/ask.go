@@ -35,8 +35,10 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 	defer p.wg.Done()
 	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeouts*p.config.Timeout)
 	defer cancel()
-	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
-	l, err := p.dialLink(ctx)
+	defer context.AfterFunc(p.ctx, cancel)()                                            //nolint:contextcheck // Close ends it as well
+	connecting, connected := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout) // A person is waiting.
+	defer connected()
+	l, err := p.dialLink(connecting)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +69,7 @@ func (p *Pool) Connect(ctx context.Context) (redis.Conn, error) {
 		return nil, ErrClosed
 	}
 	defer p.wg.Done()
-	dialing, cancel := context.WithCancel(ctx)
+	dialing, cancel := context.WithTimeout(ctx, p.slowLimit())
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
 	l, err := p.dialLink(dialing)

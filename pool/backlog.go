@@ -2,6 +2,7 @@ package pool
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -46,16 +47,20 @@ func (q *queue) take() []Call {
 	return calls
 }
 
-// backlog holds the calls that are to be sent. The first queue that is not empty has the next.
-type backlog [3]queue
+// backlog holds the calls that are to be sent. The first queue that is not empty has the next,
+// except that of the unproven calls.
+type backlog [4]queue
 
 const (
 	resends = iota // must be sent again; calls that were started later stay behind them
 	upkeep         // renewals and releases, which go before new locks
 	acquisitions
+	unproven // calls from the first two that wait for a proof, and must not hold up releases
 )
 
-func (b *backlog) len() int { return b[resends].len() + b[upkeep].len() + b[acquisitions].len() }
+func (b *backlog) len() int {
+	return b[resends].len() + b[upkeep].len() + b[acquisitions].len() + b[unproven].len()
+}
 
 func (b *backlog) push(c Call) {
 	if c.acquires() {
@@ -67,7 +72,7 @@ func (b *backlog) push(c Call) {
 
 // peek returns the call that pop would return, or nil.
 func (b *backlog) peek() *Call {
-	for i := range b {
+	for i := range unproven {
 		if calls := b[i].all(); len(calls) > 0 {
 			return &calls[0]
 		}
@@ -76,7 +81,7 @@ func (b *backlog) peek() *Call {
 }
 
 func (b *backlog) pop() (c Call, ok bool) {
-	for i := range b {
+	for i := range unproven {
 		if c, ok = b[i].pop(); ok {
 			break
 		}
@@ -85,7 +90,7 @@ func (b *backlog) pop() (c Call, ok bool) {
 }
 
 func (b *backlog) take() []Call {
-	return append(append(b[resends].take(), b[upkeep].take()...), b[acquisitions].take()...)
+	return slices.Concat(b[unproven].take(), b[resends].take(), b[upkeep].take(), b[acquisitions].take())
 }
 
 // takeIf removes the calls that match, and returns them.

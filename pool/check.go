@@ -17,9 +17,12 @@ import (
 // follower is the policy, and what its actions need. Pool.mu guards it.
 type follower struct {
 	follow.Policy
-	timer      *time.Timer // nil until it is first needed
-	timerAt    time.Duration
-	cancelDial context.CancelFunc // of the latest check; nil before the first
+	timer       *time.Timer // nil until it is first needed
+	timerAt     time.Duration
+	connection  context.Context // of what serves the link in use; nil before the first
+	cancel      context.CancelFunc
+	dials       context.Context // of the checks; nil while there are none
+	cancelDials context.CancelFunc
 }
 
 func newFollower(c *Config) follower {
@@ -58,17 +61,26 @@ func (p *Pool) followLocked(l *link) {
 		c.Askable = p.config.Moved != nil
 	}
 	p.follower.stop()
+	p.follower.connection, p.follower.cancel = context.WithCancel(p.ctx)
 	p.follower.Connect(c, v)
 	p.armFollowerLocked(v.Now)
 }
 
-// stop ends the timer and the dial.
+// stop ends the timer, the question and the dials.
 func (f *follower) stop() {
 	if f.timer != nil {
 		f.timer.Stop()
 	}
-	if f.timerAt = 0; f.cancelDial != nil {
-		f.cancelDial()
+	if f.timerAt = 0; f.cancel != nil {
+		f.cancel()
+	}
+	f.stopDials()
+}
+
+func (f *follower) stopDials() {
+	if f.dials != nil {
+		f.cancelDials()
+		f.dials = nil
 	}
 }
 
@@ -87,14 +99,14 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 		l.resumed = v.Now
 	}
 	if a.Has(follow.Ask) {
-		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(p.ctx, l)) })
+		ctx := f.connection
+		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(ctx, l)) })
 	}
 	if a.Has(follow.Dial) {
-		if f.cancelDial != nil {
-			f.cancelDial()
+		if f.dials == nil {
+			f.dials, f.cancelDials = context.WithCancel(p.ctx)
 		}
-		ctx, cancel := context.WithCancel(p.ctx)
-		f.cancelDial = cancel
+		ctx := f.dials
 		p.wg.Go(func() { p.check(ctx, l, a) })
 	}
 	if a.Has(follow.Test) {
@@ -116,10 +128,10 @@ func (p *Pool) conclude(l *link, e follow.Event) {
 	p.mu.Lock()
 	var diverted deliveries
 	if p.handleLocked(l, e).Has(follow.Divert) {
-		unproven := func(c *Call) bool { return p.follower.MaySend(c.follow()) == follow.Unproven }
-		diverted.add(Result{Err: refusal.Transient(e.Err)}, p.waiting.takeIf(unproven)...)
+		lacksProof := func(c *Call) bool { return p.follower.MaySend(c.follow()) == follow.Unproven }
+		diverted.add(Result{Err: refusal.Transient(e.Err)}, p.waiting.takeIf(lacksProof)...)
 	}
-	p.startWriterLocked()
+	p.resumeLocked()
 	p.mu.Unlock()
 	diverted.run()
 }
@@ -154,12 +166,17 @@ func (p *Pool) Recheck() {
 	defer p.mu.Unlock()
 	if p.link != nil {
 		p.handleLocked(p.link, follow.Event{Kind: follow.Announced})
+		return
+	}
+	select {
+	case p.announced <- struct{}{}: // The attempt to connect may hang at the old master.
+	default:
 	}
 }
 
 // askWhetherMoved asks the witnesses that have named the server of l, or else Config.Moved.
 func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, p.slowLimit())
 	defer cancel()
 	var verdict guide.Verdict
 	var err error
@@ -176,7 +193,7 @@ func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 
 // check opens a connection beside l, and lets it take over if the policy says so.
 func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
-	e := follow.Event{Kind: follow.Checked, Check: dial.Check}
+	e := follow.Event{Kind: follow.Checked, Dial: dial.Dial}
 	var next *link
 	next, e.Finding, e.Err = p.compare(ctx, l, dial.OnlyChecks)
 
@@ -189,7 +206,10 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(ctx, l, next) {
 		unused = l
 	}
-	p.startWriterLocked()
+	if p.link == l && e.Err == nil && !p.follower.Checking() {
+		p.follower.stopDials() // Those that are left began earlier, or are not needed.
+	}
+	p.resumeLocked()
 	p.mu.Unlock()
 	if unused != nil {
 		unused.cut()
@@ -199,6 +219,8 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 // compare opens a new link and says where it leads. A link that only checks loads no scripts, unless
 // it turns out to be needed.
 func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, follow.Finding, error) {
+	ctx, done := p.limitAttempt(ctx)
+	defer done()
 	var beside *link
 	if onlyChecks {
 		beside = l
@@ -259,15 +281,15 @@ func (p *Pool) testElsewhere(ctx context.Context) error {
 func (p *Pool) heldBackLocked(c *Call) error {
 	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
 	case permit == follow.Leaving:
-		return p.connectTimeout()
+		return p.unlessStarved(p.connectTimeout())
 	case permit != follow.Unproven:
 		return ErrOverloaded
-	case f.Failure() != nil:
+	case f.Failure() != nil && (isReply(f.Failure()) || !p.starved()):
 		return unverified(f.Failure())
 	case p.elects(p.link):
-		return unverified(errElectionTimeout)
+		return unverified(p.unlessStarved(errElectionTimeout))
 	case f.AwaitsWitnesses():
-		return unverified(errLocateTimeout)
+		return unverified(p.unlessStarved(errLocateTimeout))
 	}
-	return unverified(p.connectTimeout())
+	return unverified(p.unlessStarved(p.connectTimeout()))
 }

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http/httptrace"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -16,14 +19,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
-// Connecting may take this many node timeouts: TCP, TLS and the handshake are several round trips.
-const connectTimeouts = 4
-
-// open connects and does the handshake. A link that is opened beside another one loads no scripts,
-// and takes their hashes from that one.
+// open connects and does the handshake, until ctx ends. A link that is opened beside another one
+// loads no scripts, and takes their hashes from that one.
 func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
-	defer cancel()
 	began := p.config.Clock.Elapsed()
 	var load []*scripts.Script
 	if beside == nil {
@@ -47,7 +45,8 @@ func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
 	if err == nil {
 		err = p.greetRole(l)
 	}
-	if err == nil && p.config.FailoverGuard > 0 {
+	// The run id alone is a proof, and each round trip costs a busy process a round of its scheduler.
+	if known := beside != nil && l.identity.Server != 0 && l.sameServer(beside); err == nil && p.config.FailoverGuard > 0 && !known {
 		err = p.greetGuard(ctx, l)
 	}
 	if !stop() {
@@ -106,7 +105,7 @@ func (p *Pool) dialError(ctx context.Context, err error) error {
 		return err
 	case p.config.Credentials != nil && refusal.Of(err) == refusal.LoggedOut:
 		return refusal.Transient(fmt.Errorf("credentials refused: %w", err)) // the next may be better
-	case isReply(err), errors.Is(err, errNoCredentials), errors.Is(err, errTLSTimeout):
+	case isReply(err), errors.Is(err, errNoCredentials), slices.Contains(stageTimeouts[:], err):
 		return err
 	case ctx.Err() != nil:
 		return errConnectTimeout // err is about the use of a closed connection
@@ -146,12 +145,7 @@ func (p *Pool) dialRedis(ctx context.Context, l *link, at arrival) (redis.Conn, 
 }
 
 func (p *Pool) dialNet(ctx context.Context, dial DialFunc, at arrival) (net.Conn, error) {
-	conn, err := callForeign(ctx, p, foreignDial,
-		func() (net.Conn, error) { return dial(ctx, p.address.Network, at.endpoint) },
-		func(late net.Conn) { _ = late.Close() })
-	if err == nil && conn == nil {
-		err = errNoConnection
-	}
+	conn, err := p.dialTraced(ctx, dial, at.endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -159,19 +153,51 @@ func (p *Pool) dialNet(ctx context.Context, dial DialFunc, at arrival) (net.Conn
 	if p.address.Network == "unix" || p.config.TLS == nil {
 		return conn, nil
 	}
-	p.tlsHandshakes.Add(1)
-	defer p.tlsHandshakes.Add(-1)
+	defer p.attempts.enter(shakingHands)()
 	encrypted := tls.Client(conn, p.tlsConfig(conn, at))
 	// HandshakeContext waits for the callbacks of the configuration even after its context has ended.
 	handshake := func() (struct{}, error) { return struct{}{}, encrypted.HandshakeContext(ctx) }
 	if _, err := callForeign(ctx, p, foreignTLS, handshake, nil); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			return nil, errTLSTimeout
+			return nil, stageTimeouts[shakingHands]
 		}
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	return encrypted, nil
+}
+
+// dialTraced dials, and tells a slow lookup from a slow dial if the dialer passes its context to package net.
+func (p *Pool) dialTraced(ctx context.Context, dial DialFunc, endpoint string) (net.Conn, error) {
+	var now atomic.Uint32 // the stage; the hooks may run after the dial was abandoned
+	move := func(from, to stage) {
+		if now.CompareAndSwap(uint32(from), uint32(to)) {
+			p.attempts.inStage[from].Add(-1)
+			p.attempts.inStage[to].Add(1)
+		}
+	}
+	now.Store(uint32(dialling))
+	p.attempts.inStage[dialling].Add(1)
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		DNSStart: func(httptrace.DNSStartInfo) { move(dialling, lookingUp) },
+		DNSDone: func(httptrace.DNSDoneInfo) {
+			if ctx.Err() == nil {
+				move(lookingUp, dialling)
+			}
+		},
+	})
+	conn, err := callForeign(ctx, p, foreignDial,
+		func() (net.Conn, error) { return dial(traced, p.address.Network, endpoint) },
+		func(late net.Conn) { _ = late.Close() })
+	last := stage(now.Swap(uint32(stages)))
+	p.attempts.inStage[last].Add(-1)
+	switch {
+	case err == nil && conn == nil:
+		return nil, errNoConnection
+	case err != nil && !refusal.IsTransient(err) && (ctx.Err() != nil || errors.Is(normalise(err), ErrTimeout)):
+		return nil, stageTimeouts[last]
+	}
+	return conn, err
 }
 
 // tlsConfig returns the configuration for conn, with the name that its certificate must have.

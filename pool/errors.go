@@ -44,28 +44,11 @@ var (
 // errConnectTimeout is ErrTimeout before there was a connection.
 var errConnectTimeout = fmt.Errorf("connecting: %w", ErrTimeout)
 
-// errTLSTimeout is ErrTimeout during the TLS handshake, which a server without TLS may never answer.
-var errTLSTimeout = fmt.Errorf("connecting: TLS handshake: %w (check whether the port uses TLS)", ErrTimeout)
-
 // errLocateTimeout is ErrTimeout before it was known where to connect.
 var errLocateTimeout = fmt.Errorf("asking the Sentinels for the master: %w", ErrTimeout)
 
 // errElectionTimeout is ErrTimeout before the members of a cluster have agreed.
 var errElectionTimeout = fmt.Errorf("asking the cluster's members for the owner of the locks' slot: %w", ErrTimeout)
-
-// connectTimeout returns the error for calls that time out while the pool connects.
-func (p *Pool) connectTimeout() error {
-	endpoint := p.dialling.Load()
-	switch {
-	case endpoint == nil && p.address.MasterName != "":
-		return errLocateTimeout
-	case endpoint == nil:
-		return errConnectTimeout
-	case p.tlsHandshakes.Load() > 0:
-		return p.blame(*endpoint, errTLSTimeout)
-	}
-	return p.blame(*endpoint, errConnectTimeout)
-}
 
 // blame adds the endpoint at which err has happened, unless the node's name already tells.
 func (p *Pool) blame(endpoint string, err error) error {

@@ -15,8 +15,9 @@ const (
 	MaxDepth   = maxDepth
 	MaxWaiting = maxWaiting
 
-	ForeignGrace = foreignGrace
-	MaxAbandoned = maxAbandoned
+	ForeignGrace    = foreignGrace
+	MaxAbandoned    = maxAbandoned
+	MaxSlowAttempts = maxSlowAttempts
 
 	PingEvery      = pingEvery
 	ForbiddenPause = forbiddenPause

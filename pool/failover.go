@@ -130,13 +130,16 @@ func (p *Pool) ownsLocks(ctx context.Context, l *link) (bool, error) {
 }
 
 // pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the
-// guard's key has caused.
-func (p *Pool) pausedLocked(kind refusal.Kind, err error) error {
+// guard's keys may have caused.
+func (p *Pool) pausedLocked(c *Call, kind refusal.Kind, err error) error {
 	if p.config.FailoverGuard == 0 {
 		return err
 	}
 	if kind == refusal.CrossSlot {
 		return fmt.Errorf("%w on a sharded server: %w", errNoGuard, err)
+	}
+	if kind == refusal.Forbidden && c.Script.SetsKeys() { // Redis does not say which key it means.
+		return fmt.Errorf("%w (the failover guard also needs the keys %q)", err, p.guard().Keys())
 	}
 	if left, paused := scripts.ParsePaused(refusal.Text(err)); paused {
 		return &PausedError{p.notePauseLocked(left)}

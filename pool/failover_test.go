@@ -196,7 +196,7 @@ func TestAVaultThatHangsIsNamed(t *testing.T) {
 		}))
 		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrTimeout)
 		time.Sleep(4 * timeout)
-		require.ErrorContains(t, r.call(t, acquire("key", "token")).Err, "no credentials")
+		require.ErrorContains(t, r.call(t, acquire("key", "token")).Err, "asking for credentials")
 	})
 }
 

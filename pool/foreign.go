@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/hedge"
 	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
@@ -99,11 +100,19 @@ func callForeign[T any](ctx context.Context, p *Pool, kind foreignKind, f func()
 	return none, refusal.Transient(fmt.Errorf("%w (%v did not end with its context)", errConnectTimeout, kind))
 }
 
-// callMoved asks [Config.Moved], which must be set. A function that hangs or panics cannot tell,
-// which counts as false.
+// callMoved asks [Config.Moved], which must be set, and asks again beside a call that is slow. A
+// function that panics, or hangs until ctx ends, cannot tell, which counts as false.
 func (p *Pool) callMoved(ctx context.Context, server Identity, remote net.Addr) bool {
-	moved, _ := callForeign(ctx, p, foreignMoved, func() (bool, error) {
-		return p.config.Moved(ctx, server, remote), nil
-	}, nil)
-	return moved
+	group := hedge.New(ctx, func(bool) {})
+	defer group.Close()
+	for started := 0; ; started++ {
+		if started < maxSlowAttempts && ctx.Err() == nil {
+			group.Start(func(ctx context.Context) (bool, error) {
+				return callForeign(ctx, p, foreignMoved, func() (bool, error) { return p.config.Moved(ctx, server, remote), nil }, nil)
+			})
+		}
+		if moved, err := group.Await(connectTimeouts * p.config.Timeout); !errors.Is(err, hedge.ErrPending) || !group.Running() {
+			return moved
+		}
+	}
 }

@@ -226,8 +226,8 @@ func TestAbandonedCallsAreLimited(t *testing.T) {
 		}
 		calls := r.calls.Load()
 		close(stuck)
-		// One more call may have begun while the last was not yet abandoned.
-		require.Contains(t, []int32{pool.MaxAbandoned, pool.MaxAbandoned + 1}, calls)
+		require.GreaterOrEqual(t, calls, int32(pool.MaxAbandoned))
+		require.LessOrEqual(t, calls, int32(pool.MaxAbandoned+pool.MaxSlowAttempts+1), "slow attempts are not abandoned yet")
 		if r.connects {
 			require.ErrorContains(t, err, "earlier calls have not returned")
 			require.False(t, pool.Permanent(err))

@@ -46,8 +46,6 @@ func (p *Pool) loadScripts(ctx context.Context, l *link) error {
 	if clear(l.hashes[:]); errors.Is(l.identity.Err, errKeyless) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
-	defer cancel()
 	stop, needed := context.AfterFunc(ctx, l.cut), p.neededScripts()
 	err := l.flushGreeting(l.sendScripts(needed))
 	for i := 0; err == nil && i < len(needed); i++ {

@@ -14,21 +14,23 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// All of the handshake together has four timeouts, not each reply.
+// All of the handshake together has a limit, not each reply.
 func TestAHandshakeThatDripsIsGivenUpInTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := serve(t, &fake{load: func(int, string) string {
-			time.Sleep(3 * timeout)
+			time.Sleep(follow.SlowLimit / 3)
 			return bulk("hash")
 		}})
 		r := f.rig(t)
 		r.send(newBox(), acquire("key", "token"))
-		time.Sleep(4*timeout + time.Millisecond)
-		assert.Zero(t, f.nowOpen())
+		time.Sleep(10 * follow.SlowLimit)
+		assert.Zero(t, r.Stat().Connects)
+		assert.LessOrEqual(t, f.mostOpen(), pool.MaxSlowAttempts+2)
 		require.ErrorIs(t, r.Stat().Cause, pool.ErrTimeout)
 		assert.NotErrorIs(t, r.Stat().Cause, net.ErrClosed)
 	})

@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -78,7 +79,7 @@ func (p *Pool) connected(l *link, err error) bool {
 	p.identifyLocked(l)
 	p.window.reconnected()
 	p.followLocked(l)
-	p.startWriterLocked()
+	p.resumeLocked()
 	p.mu.Unlock()
 	if tell := guide.Of(&p.config).Replaced; replaced && tell != nil {
 		tell()
@@ -86,10 +87,10 @@ func (p *Pool) connected(l *link, err error) bool {
 	return true
 }
 
-// suspectLocked makes the node suspect, and fails the calls that wait.
+// suspectLocked makes the node suspect, and fails the calls that may not wait any longer.
 func (p *Pool) suspectLocked(cause error) (never deliveries) {
 	p.setHealthLocked(cause)
-	never.add(Result{Err: cause}, p.waiting.take()...)
+	never.add(Result{Err: cause}, p.takeImpatientLocked(&never, math.MaxInt64, func(*Call) error { return cause })...)
 	return never
 }
 

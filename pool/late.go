@@ -1,6 +1,12 @@
 package pool
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
 
 // timing is what the pool needs to time a call out. The receiver waits for a node timeout from when
 // the call began. The node is judged from when the call was sent, so time that the call spent
@@ -27,25 +33,63 @@ func (p *Pool) allowanceLocked(c *Call) time.Duration {
 }
 
 // expire tells the receiver of a call in flight that its timeout is over, unless it knows.
-func (c *Call) expire(results *deliveries) {
+func (c *Call) expire(results *deliveries, cause error) {
 	if c.expired {
 		return
 	}
 	c.expired = true
-	if to, waits := c.To.(LateReceiver); waits {
-		node := c.Node // c may be another call by then
+	node := c.Node // c may be another call by then
+	switch to := c.To.(type) {
+	case guide.Patient:
+		*results = append(*results, func() { to.Overdue(node, cause, true) })
+	case LateReceiver:
 		*results = append(*results, func() { to.Late(node) })
-	} else {
-		results.add(Result{Err: ErrTimeout, Sent: Maybe}, *c)
+	default:
+		results.add(Result{Err: cause, Sent: Maybe}, *c)
 		c.To = ReceiverFunc(func(int, Result) {}) // it takes no late reply
 	}
 }
 
-// mayFollowLocked reports whether c may be sent although replies are late. An
-// acquisition may not, nor a call whose receiver takes no late reply.
+// mayFollowLocked reports whether c may be queued although the node is suspect. Behind late replies,
+// an acquisition may not, nor a call whose receiver takes no late reply.
 func (p *Pool) mayFollowLocked(c *Call) bool {
+	if p.link == nil {
+		return p.mayWaitLocked(c)
+	}
 	_, waits := c.To.(LateReceiver)
-	return waits && p.link != nil && !c.acquires()
+	return waits && !c.acquires()
+}
+
+// mayWaitLocked reports whether an unsent call stays queued beyond its timeout, because the proof that
+// it needs is only slow. A retry would need a newer proof, and so might never get one in time.
+func (p *Pool) mayWaitLocked(c *Call) bool {
+	to, patient := c.To.(guide.Patient)
+	switch {
+	case !patient, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
+		return false
+	case p.link != nil:
+		return p.follower.Proving(c.follow())
+	}
+	// A new connection is a proof too, except in a cluster, where the call may be needed elsewhere.
+	cluster, _ := p.Cluster()
+	return c.Script.Effect == scripts.Prolongs && errors.Is(p.cause, ErrTimeout) && cluster == nil && !p.member
+}
+
+// takeImpatientLocked removes and returns the unsent calls that are due by a time and may not wait.
+// The receivers of the others are told once of the delay, and those calls are due again later.
+func (p *Pool) takeImpatientLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
+	return p.waiting.takeIf(func(c *Call) bool {
+		if c.deadline > due || !p.mayWaitLocked(c) {
+			return c.deadline <= due
+		}
+		if now := p.config.Clock.Elapsed(); c.deadline <= now {
+			if to, node, why := c.To.(guide.Patient), c.Node, cause(c); !c.expired {
+				*results = append(*results, func() { to.Overdue(node, why, false) })
+			}
+			c.expired, c.deadline = true, now+p.config.Timeout
+		}
+		return false
+	})
 }
 
 // watchLocked arms the watchdog for the deadline of a call, or returns false if that is over. All timeouts are the same, so
@@ -70,28 +114,31 @@ func (p *Pool) armLocked(now, due time.Duration) {
 	p.watchdog = time.AfterFunc(due-now, p.checkDue)
 }
 
-// checkDue runs when a call may be overdue.
+// checkDue runs when a call may be overdue. It lets the reader have its turn first, and then judges as
+// of when it fired.
 func (p *Pool) checkDue() {
 	defer p.wg.Done()
+	fired := p.config.Clock.Elapsed()
+	p.yield()
 	p.mu.Lock()
 	now := p.config.Clock.Elapsed()
-	excuse := now-p.due > p.config.Timeout/2 && !p.graceUsed
+	excuse := fired-p.due > p.config.Timeout/2 && !p.graceUsed
 	p.due, p.graceUsed = 0, false
-	next := p.nextDueLocked()
 	var results deliveries
-	switch {
-	case next == 0 || p.watchLocked(next): // no call is overdue
+	earliest := now + checkPause
+	switch next := p.nextDueLocked(); {
+	case next == 0 || next > fired: // no call is overdue
+		earliest = now
 	case excuse:
 		// This process is late: it was stopped, for instance. The replies may have come, and wait to be read.
-		p.graceUsed = true
-		p.armLocked(now, now+p.config.Timeout/2)
+		p.graceUsed, earliest = true, now+p.config.Timeout/2
 	case p.link == nil: // the goroutine that connects goes on trying
-		results = p.suspectLocked(p.connectTimeout())
+		results = p.suspectLocked(p.unlessStarved(p.connectTimeout()))
 	default:
-		results = p.overdueLocked(now)
-		if next := p.nextDueLocked(); next != 0 {
-			p.armLocked(now, max(next, now+checkPause))
-		}
+		results = p.overdueLocked(fired)
+	}
+	if next := p.nextDueLocked(); next != 0 && p.due == 0 {
+		p.armLocked(now, max(next, earliest))
 	}
 	p.mu.Unlock()
 	results.run()
@@ -114,7 +161,7 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
-	l, due, cause := p.link, p.waiting.takeIf(func(c *Call) bool { return c.deadline <= now }), ErrOverloaded
+	l, due, cause := p.link, p.takeImpatientLocked(&results, now, p.heldBackLocked), ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])
 	}
@@ -125,12 +172,14 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		if c.late || c.deadline > now {
 			continue
 		}
-		c.expire(&results)
 		p.window.crowded = true
-		if c.deadline = c.sent + p.allowanceLocked(c); c.deadline <= now {
-			c.late = true
-			l.late++
+		if c.deadline = c.sent + p.allowanceLocked(c); c.deadline > now {
+			c.expire(&results, p.unlessStarved(ErrTimeout))
+			continue
 		}
+		c.expire(&results, ErrTimeout)
+		c.late = true
+		l.late++
 	}
 	if l.late > 0 {
 		cause = p.blame(l.endpoint, ErrTimeout)

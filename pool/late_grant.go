@@ -2,8 +2,9 @@ package pool
 
 import (
 	"errors"
-	"fmt"
 
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -27,7 +28,15 @@ func (p *Pool) verifyLateGrantLocked(c *Call, grant Result) bool {
 		return false
 	}
 	grant.Stale = c.stale
-	p.requeueLocked(Call{Script: p.guard().Verify(), To: lateGrant{c.To, grant}, Node: c.Node, Began: now})
+	verify := Call{Script: p.guard().Verify(), To: lateGrant{c.To, grant}, Node: c.Node, Began: now}
+	if patient, ok := c.To.(guide.Patient); ok {
+		verify.To = struct {
+			Receiver
+			guide.Patient
+		}{verify.To, patient}
+	}
+	p.handleLocked(p.link, follow.Event{Kind: follow.Used, Call: verify.follow()})
+	p.requeueLocked(verify)
 	return true
 }
 
@@ -50,7 +59,7 @@ func (g lateGrant) Deliver(node int, verification Result) {
 	result := g.grant
 	if err != nil {
 		// The cause is not wrapped. A redirect or a pause would suggest that no key has been set.
-		result.Reply, result.Err = nil, fmt.Errorf("%w: the lock was granted too late to count: %s", ErrTimeout, err.Error())
+		result.Reply, result.Err = nil, errors.New("the lock was granted too late to count: "+err.Error())
 	}
 	g.to.Deliver(node, result)
 }

@@ -64,7 +64,7 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	p.mu.Lock()
 	p.endSubscription = cancel
 	p.mu.Unlock()
-	l, err := p.dialLink(ctx)
+	l, err := p.persist(ctx, p.dialLink, nil, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

@@ -50,12 +50,16 @@ func (p *Pool) credentials(ctx context.Context, source guide.Access) (login, err
 	if source.Credentials == nil {
 		return login{source: source, user: source.User, password: source.Password}, nil
 	}
+	defer p.attempts.enter(awaitingCredentials)()
 	in, err := callForeign(ctx, p, foreignCredentials, func() (login, error) {
 		user, password, err := source.Credentials(ctx)
 		return login{source: source, user: user, password: secret.New(password)}, err
 	}, nil)
 	if err == nil {
 		return in, nil
+	}
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return login{}, stageTimeouts[awaitingCredentials]
 	}
 	if errors.Is(err, context.Canceled) || normalise(err) == ErrTimeout { //nolint:errorlint // it is ours
 		err = errors.New(err.Error()) // callers would take it for their own
@@ -120,7 +124,7 @@ func (p *Pool) nextCredentials(ctx context.Context, in login) (next login) {
 			return login{source: in.source, user: user, password: secret.New(password)}, nil
 		}, nil)
 	} else if sleep(ctx, jittered(credentialsEvery)) {
-		ctx, cancel := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout)
+		ctx, cancel := context.WithTimeout(ctx, p.slowLimit())
 		defer cancel()
 		next, _ = p.credentials(ctx, in.source)
 	}

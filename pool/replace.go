@@ -37,5 +37,6 @@ func (p *Pool) nextLink() (*link, error) {
 	if next != nil {
 		return next, nil
 	}
-	return p.open(p.ctx, nil)
+	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
+	return p.persist(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/errtext"
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/hedge"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/topology"
@@ -25,13 +26,10 @@ type arrival struct {
 	name     string // in its certificate; empty for the default
 }
 
-// dialLink connects and logs in, on the first way to the server that works. The one that worked
-// last time comes first, and each gets an equal share of the time.
+// dialLink connects and logs in, on the first way to the server that works, until ctx ends. The way
+// that worked last time comes first, and each has an equal head start on the next.
 func (p *Pool) dialLink(ctx context.Context) (*link, error) {
-	limit := connectTimeouts * p.config.Timeout
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	p.dialling.Store(nil)
+	p.attempts.endpoint.Store(nil)
 	to, err := p.locate(ctx)
 	if err != nil {
 		return nil, err
@@ -40,17 +38,32 @@ func (p *Pool) dialLink(ctx context.Context) (*link, error) {
 	if i := slices.IndexFunc(ways, func(w topology.Way) bool { return w.Endpoint == last.endpoint }); i > 0 {
 		ways = slices.Concat(ways[i:i+1], ways[:i], ways[i+1:])
 	}
-	var failures []error
-	for _, way := range ways {
-		l, err := p.dialWay(ctx, way, last.name, limit/time.Duration(len(ways)))
-		if err == nil {
-			l.destination, l.endpoint, l.epoch = to, way.Endpoint, to.Epoch
+	dial := func(ctx context.Context, way topology.Way) (*link, error) {
+		l, err := p.dialWay(ctx, way, last.name)
+		if err != nil {
+			return nil, p.blame(way.Endpoint, err)
+		}
+		l.destination, l.endpoint, l.epoch = to, way.Endpoint, to.Epoch
+		return l, nil
+	}
+	if len(ways) == 1 {
+		return dial(ctx, ways[0])
+	}
+	group, failures := hedge.New(ctx, (*link).cut), make([]error, len(ways))
+	defer group.Close()
+	for i := 0; i < len(ways) || group.Running(); i++ {
+		if i < len(ways) {
+			group.Start(func(ctx context.Context) (l *link, _ error) {
+				l, failures[i] = dial(ctx, ways[i])
+				return l, failures[i]
+			})
+		}
+		if l, err := group.Await(connectTimeouts * p.config.Timeout / time.Duration(len(ways))); err == nil {
 			return l, nil
 		}
-		if err = p.blame(way.Endpoint, err); len(ways) == 1 || errors.Is(err, ErrClosed) {
-			return nil, err
-		}
-		failures = append(failures, err)
+	}
+	if p.ctx.Err() != nil {
+		return nil, ErrClosed
 	}
 	if slices.ContainsFunc(failures, func(err error) bool { return !Permanent(err) }) {
 		return nil, refusal.Transient(errtext.Join(failures))
@@ -73,13 +86,11 @@ func (p *Pool) locate(ctx context.Context) (guide.Destination, error) {
 // dialWay expects the certificate to be for the given name, if the way allows that. If it is for
 // another name that the way allows, dialWay connects again: checking several names on one
 // connection would bypass the verification that the user has configured.
-func (p *Pool) dialWay(ctx context.Context, way topology.Way, name string, limit time.Duration) (*link, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func (p *Pool) dialWay(ctx context.Context, way topology.Way, name string) (*link, error) {
 	if !slices.Contains(way.Names, name) {
 		name = cmp.Or(way.Names...)
 	}
-	p.dialling.Store(&way.Endpoint)
+	p.attempts.endpoint.Store(&way.Endpoint)
 	at := arrival{way.Endpoint, name}
 	l, err := p.dialAt(ctx, at)
 	if mismatch := (x509.HostnameError{}); errors.As(err, &mismatch) && p.config.TLS != nil && p.config.TLS.ServerName == "" {

@@ -23,18 +23,35 @@ func (p *Pool) becomeWriterLocked() *link {
 	return l
 }
 
-// sendableLocked reports whether the next call may be sent on l now. If a guard holds it back, the
-// policy is told to get the proof that the call waits for.
+// sendableLocked reports whether the next call may be sent on l now. If a guard holds a call back, the
+// policy is told to get its proof, and the calls behind it go first. They cannot harm a later lock:
+// after its release, a call with an effect is no longer wanted.
 func (p *Pool) sendableLocked(l *link) bool {
-	next := p.waiting.peek()
-	if next == nil || p.link != l {
+	if p.link != l {
 		return false
 	}
-	permit := p.follower.MaySend(next.follow())
-	if permit == follow.Unproven {
-		p.handleLocked(l, follow.Event{Kind: follow.Blocked, Call: next.follow()})
+	for aside := &p.waiting[unproven]; aside.len() > 0 && p.permitLocked(l, &aside.all()[0]) != follow.Unproven; {
+		c, _ := aside.pop()
+		p.waiting[resends].push(c)
 	}
-	return permit == follow.Send && p.flight.len() < p.window.room(&p.waiting)
+	for next := p.waiting.peek(); next != nil; next = p.waiting.peek() {
+		permit := p.permitLocked(l, next)
+		if permit != follow.Unproven || p.waiting[resends].len()+p.waiting[upkeep].len() == 0 {
+			return permit == follow.Send && p.flight.len() < p.window.room(&p.waiting)
+		}
+		c, _ := p.waiting.pop()
+		p.waiting[unproven].push(c)
+	}
+	return false
+}
+
+func (p *Pool) permitLocked(l *link, c *Call) follow.Permit {
+	permit := p.follower.MaySend(c.follow())
+	if permit == follow.Unproven {
+		l.blocked = true
+		p.handleLocked(l, follow.Event{Kind: follow.Blocked, Call: c.follow()})
+	}
+	return permit
 }
 
 // roomLocked reports whether what is waiting can be written to l without blocking.
@@ -64,11 +81,14 @@ func (l *link) hash(c *Call) any {
 
 // write sends the calls that wait, until there are none or the window is full.
 //
-// It first lets others run. Under load most of them have a call for this node, and one system call sends them all.
-func (p *Pool) write(l *link) {
+// With yield, it first lets others run. Under load most of them have a call for this node, and one
+// system call sends them all.
+func (p *Pool) write(l *link, yield bool) {
 	defer p.wg.Done()
-	for {
-		runtime.Gosched()
+	for ; ; yield = true {
+		if yield {
+			runtime.Gosched()
+		}
 		p.mu.Lock()
 		if !p.moreLocked(l) {
 			p.mu.Unlock()
@@ -114,6 +134,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.batch = l.batch[:0]
 	l.readSide.recallLocked()
 	now := p.config.Clock.Elapsed()
+	if l.blocked {
+		l.blocked, l.resumed = false, now
+	}
 	if l.late == 0 {
 		p.window.forget(now)
 	}
@@ -125,6 +148,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			}
 		}
 		c, _ := p.waiting.pop()
+		if p.config.FailoverGuard > 0 && c.Script.Effect != 0 { // The wait for a proof is not the node's time.
+			c.deadline = max(c.deadline, max(l.since, l.resumed)+p.config.Timeout)
+		}
 		if err := p.refusedLocked(&c); err != nil {
 			unsent.add(Result{Err: err}, c)
 			continue

@@ -66,15 +66,15 @@ func (k *Lock) settleAttemptLocked() chan struct{} {
 // ask sends the first command of a lock. It returns when the outcome is certain, or when it
 // would come too late: the TTL may be shorter than the node timeout.
 func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
-	done := make(chan struct{})
+	done, useful := make(chan struct{}), k.lease.TTL-k.lease.Drift-k.config.MinValidity
 	k.step(func(now time.Duration) {
 		k.attempt = k.newRequest(op, now)
-		k.attempt.done = done
+		k.attempt.done, k.attempt.waitsUntil = done, now+min(useful, k.tolerates)
 		k.sendLocked(now, first(now))
 		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 	})
 	var overdue <-chan time.Time
-	if useful := k.lease.TTL - k.lease.Drift - k.config.MinValidity; useful < k.locker.config.Node.Timeout {
+	if useful < k.locker.config.Node.Timeout {
 		overdue = time.After(useful - (k.locker.now() - k.attempt.began))
 	}
 	k.locker.await(ctx, done, overdue)

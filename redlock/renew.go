@@ -54,6 +54,7 @@ func (k *Lock) renewLocked(now time.Duration) *request {
 	if k.renewal == nil || k.renewal.settled {
 		now = k.beginRoundLocked(now)
 		k.renewal = k.newRequest("renew", now)
+		k.renewal.waitsUntil = k.deadlineLocked()
 		k.sendLocked(now, k.lease.Renew(now))
 	}
 	return k.renewal

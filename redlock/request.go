@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/lockctx"
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -25,7 +26,8 @@ type request struct {
 	done chan struct{} // closed when the outcome is certain; nil while nobody may wait for that
 	err  error         // the outcome; set before done is closed
 
-	began time.Duration
+	began      time.Duration
+	waitsUntil time.Duration // see [guide.Patient]; set before the command is queued
 
 	// Guarded by the lock's mutex.
 	votes    ballots
@@ -34,6 +36,8 @@ type request struct {
 	settled  bool          // the outcome is certain
 	complete chan struct{} // closed when every node has voted; made by awaitRest
 }
+
+var _ guide.Patient = (*request)(nil)
 
 func (k *Lock) newRequest(op string, now time.Duration) *request {
 	return &request{lock: k, op: op, began: now}
@@ -72,8 +76,19 @@ func (r *request) Deliver(node int, result pool.Result) {
 	})
 }
 
-// Late notes that a node has not answered in time. Nobody waits for its vote, but its answer still matters.
-func (r *request) Late(node int) { r.stopWaiting(node, pool.ErrTimeout) }
+// Late makes a request a [pool.LateReceiver].
+func (r *request) Late(node int) { r.Overdue(node, pool.ErrTimeout, true) }
+
+// Overdue notes that a node has not answered in time. Nobody waits for its vote, but its answer still
+// matters. An attempt would end without the vote, so it goes on waiting for a command that is unsent.
+func (r *request) Overdue(node int, cause error, sent bool) {
+	if sent || r.command.Op != lease.Acquire {
+		r.stopWaiting(node, cause)
+	}
+}
+
+// WaitsUntil returns until when the command may wait for a slow proof of the failover guard.
+func (r *request) WaitsUntil() time.Duration { return r.waitsUntil }
 
 func (r *request) stopWaiting(node int, why error) {
 	k := r.lock

@@ -98,7 +98,8 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 			return nil, m
 		}
 		s.last, s.freeAt = m, max(s.freeAt, m.freeAt)
-		s.line.noteAttempt(m, s.locker.now())
+		// An attempt that has waited beyond its timeout has spent that much of the tolerance.
+		s.line.noteAttempt(m, s.locker.now()-max(m.took-s.locker.config.Node.Timeout, 0))
 		switch {
 		case m.fatal, m.isOutage() && s.tolerance() <= 0, s.seeker.isLast(attempt, m):
 			return nil, m
@@ -120,6 +121,9 @@ func (s *search) compete(ctx context.Context) (*Lock, *miss) {
 		return nil, nil
 	}
 	s.line.asking.CompareAndSwap(0, int64(max(l.now(), 1)))
+	if s.tolerates = s.config.OutageTolerance; s.last != nil && s.last.isOutage() {
+		s.tolerates = s.tolerance()
+	}
 	select {
 	case l.competing <- struct{}{}:
 		defer func() { <-l.competing }() // An adapter's function may panic.
@@ -132,7 +136,7 @@ func (s *search) compete(ctx context.Context) (*Lock, *miss) {
 
 // tryOnce makes a single attempt.
 func (s *search) tryOnce(ctx context.Context) (*Lock, *miss) {
-	s.single = true
+	s.single, s.tolerates = true, 0
 	if s.seeker.begin(ctx); s.isOver(ctx) {
 		return nil, s.interrupted(ctx, nil)
 	}

@@ -6,14 +6,21 @@ import (
 	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
-// check is the one comparison with a new connection that counts. The zero value says that there is none.
+// check is the one comparison with a new connection that counts. It has further dials if its first
+// is slow, or began too early for a call. The zero value says that there is no check.
 type check struct {
 	phase     checkPhase
-	number    int
-	began     time.Duration
+	first     int           // the number of the first dial that began after all the evidence
+	latest    Dialling      // the newest of its dials
+	slowAt    time.Duration // when that dial counts as slow; 0 once it does
 	causes    causes
 	takeover  takeover // the strongest that a cause or the finding has asked for
 	holdUntil time.Duration
+}
+
+// attendsTo reports whether the check has the cause, and is not so slow that it needs another dial.
+func (c *check) attendsTo(cause causes) bool {
+	return c.causes&cause != 0 && (c.slowAt != 0 || c.phase == draining)
 }
 
 type checkPhase uint8
@@ -43,16 +50,23 @@ const (
 	always
 )
 
-// startCheck adds a cause. Calls wait until holdUntil at most, and not at all if that is 0.
+// startCheck adds a cause and a dial. Calls wait until holdUntil at most, and not at all if that is 0.
 func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.Duration, v View) {
 	c := &p.conn.check
+	newEvidence := c.phase == unchecked || cause&^(c.causes|lackOfProof) != 0 || t > c.takeover
 	c.causes, c.takeover, c.holdUntil = c.causes|cause, max(c.takeover, t), max(c.holdUntil, holdUntil)
-	if c.phase != draining {
-		p.checks++
-		c.phase, c.number, c.began = dialling, p.checks, v.Now
-		a.Do, a.Check, a.OnlyChecks = a.Do|Dial, c.number, c.takeover == ifDifferent
+	if c.phase == draining {
+		return
 	}
+	if p.dials++; newEvidence {
+		c.first = p.dials
+	}
+	c.phase, c.latest, c.slowAt = dialling, Dialling{p.dials, v.Now}, v.Now+ConnectTimeouts*p.Timeout
+	a.Do, a.Dial, a.OnlyChecks = a.Do|Dial, c.latest, c.takeover == ifDifferent
 }
+
+// Checking reports whether a check is under way.
+func (p *Policy) Checking() bool { return p.conn.check.phase != unchecked }
 
 // quarantines reports whether the restart guard would take any new connection for a restart.
 func (p *Policy) quarantines() bool { return p.RestartGuard && p.conn.Anonymous }
@@ -118,7 +132,7 @@ func (p *Policy) refused(a *Action, call Call, kind refusal.Kind, v View) {
 	}
 	c := &p.conn.check
 	untried := !v.Worked && v.Now-p.conn.since < Settled // Another new connection would fare no better.
-	if c.phase == draining || c.causes&cure == 0 && !untried && p.allow(&p.cures, v.Now, r.maxBackoff) {
+	if c.phase == draining || !c.attendsTo(cure) && !untried && p.allow(&p.cures, v.Now, r.maxBackoff) {
 		p.startCheck(a, cure, r.takeover, p.holdUntil(v), v)
 	}
 	if c.causes&cure != 0 && p.Holds() {
@@ -128,29 +142,37 @@ func (p *Policy) refused(a *Action, call Call, kind refusal.Kind, v View) {
 
 func (p *Policy) checked(a *Action, e Event, v View) {
 	c := &p.conn.check
-	if c.phase != dialling || e.Check != c.number {
+	if e.Finding == SameServer {
+		p.reached(e.Dial, e.Epoch)
+	}
+	if c.phase != dialling || e.Dial.Number < c.first {
 		return
 	}
+	newest := e.Dial == c.latest
 	if c.causes&move != 0 {
 		p.falseAlarm = e.Finding != OtherMaster && e.Finding != Unreachable
 	}
 	switch e.Finding {
 	case SameServer:
-		p.reached(c, e.Epoch)
 	case OtherMaster:
 		c.takeover = always
 	case Unidentified:
 		c.takeover = max(c.takeover, ifDrained)
 	case Unreachable, OtherReplica:
+		if p.disproved(e.Err, v); !newest {
+			return
+		}
 		c.takeover = ifDifferent
-		p.disproved(e.Err, v)
 	}
-	if c.takeover == ifDifferent {
-		p.endCheck(v)
+	if c.takeover != ifDifferent {
+		c.phase = draining
+		a.Do |= Drain
 		return
 	}
-	c.phase = draining
-	a.Do |= Drain
+	old := *c
+	if p.endCheck(v); !newest && old.causes&lackOfProof != 0 { // Newer calls wait for the newer dials.
+		*c = check{phase: dialling, first: e.Dial.Number + 1, latest: old.latest, slowAt: old.slowAt, causes: lackOfProof}
+	}
 }
 
 func (p *Policy) drained(a *Action, v View) {

@@ -23,7 +23,7 @@
 //  5. hold: Calls wait for a question or a check for half a node timeout at most. A slow resolver or
 //     dialer must not fail calls on a connection that works.
 //  6. supersede: A connection proves nothing about evidence that came after its dial began. So a
-//     further cause replaces the running check, without waiting for it: its dial may hang. Each
+//     further cause starts another dial, without waiting for the running one, which may hang. Each
 //     cause does that once, so that a check ends.
 //  7. takeover: A new connection that fails, or leads to a replica, replaces none. Otherwise the
 //     calls in flight may finish first, which keeps their order. If they take too long, the old
@@ -39,4 +39,7 @@
 //  10. silence: A connection that is silent for half a node timeout is dropped if the server
 //     replies on another one. Otherwise it stays until replies are ten seconds late: the outcome of
 //     its calls would be unknown, and cleaning up would keep an overloaded server busy.
+//  11. slow: A dial that is only slow goes on, and is a proof as of when it began. Another begins
+//     beside it for a call that began too late for it, and after four node timeouts if the cause
+//     persists. A call may wait for its proof until an attempt to get that fails.
 package follow

@@ -61,7 +61,7 @@ const (
 	Refused                   // the server has refused Call with Refusal
 	Announced                 // somebody has heard of a failover
 	Answered                  // the question has Answer, or has failed with Err; Deposed has both
-	Checked                   // the dial with the number Check has Finding, or has failed with Err
+	Checked                   // Dial has Finding, or has failed with Err
 	Drained                   // nothing is in flight any more, or the time for that is over
 	Tested                    // the test has had a reply, or has failed with Err
 	Woke                      // it is the time of [Policy.WakeAt]
@@ -73,10 +73,16 @@ type Event struct {
 	Call    Call
 	Refusal refusal.Kind
 	Answer  Answer
-	Check   int
+	Dial    Dialling
 	Finding Finding
 	Epoch   uint64 // in which witnesses have named the server, with Vouched or SameServer
 	Err     error
+}
+
+// Dialling identifies one dial of a check.
+type Dialling struct {
+	Number int
+	Began  time.Duration
 }
 
 // Answer is what a question has found out.
@@ -108,7 +114,7 @@ type Steps uint8
 // The steps, and the events with which they end.
 const (
 	Ask    Steps = 1 << iota // ask whether the address has moved, and report [Answered]
-	Dial                     // cancel the running dial, open another connection, and report [Checked]
+	Dial                     // open another connection, beside any that are being opened, and report [Checked]
 	Drain                    // keep that connection, wait for the calls in flight, and report [Drained]
 	Switch                   // let the kept connection take over; after Drained without this, close it
 	Retry                    // queue the refused call again
@@ -120,8 +126,8 @@ const (
 // An Action is the output of a [Policy].
 type Action struct {
 	Do Steps
-	// Of Dial: its number, and whether its connection is used only if it leads to another server.
-	Check      int
+	// Of the step Dial: which it is, and whether its connection is used only if it leads to another server.
+	Dial       Dialling
 	OnlyChecks bool
 }
 

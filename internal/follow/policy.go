@@ -13,6 +13,12 @@ const (
 	ProofLasts = time.Second
 	// Settled is the age from which a connection is no longer a recent attempt to reach the server.
 	Settled = 500 * time.Millisecond
+	// SlowLimit is for how long a dial, a lookup or a question goes on after its callers have stopped
+	// waiting. It allows for two name servers that are down.
+	SlowLimit = 15 * time.Second
+	// ConnectTimeouts is how many node timeouts connecting may take before another attempt begins
+	// beside it. TCP, TLS and the handshake are several round trips.
+	ConnectTimeouts = 4
 
 	askEvery   = 500 * time.Millisecond
 	probeEvery = 30 * time.Second // at most; the least is half of it
@@ -26,7 +32,7 @@ type Policy struct {
 	conn connection
 
 	// These outlive connections, since a futile check may end with a new one.
-	checks       int // how many were begun
+	dials        int // how many were begun
 	moves, cures backoff
 	falseAlarm   bool // the last check for a move has found no other master
 }
@@ -61,7 +67,7 @@ func (c *connection) idleBefore(call Call) time.Duration {
 
 // Connect starts over with a connection. Results for earlier ones must not be reported any more.
 func (p *Policy) Connect(c Connection, v View) {
-	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, lockedAt: v.Now, askAt: v.Now + askEvery}
+	p.conn = connection{Connection: c, since: v.Now, usedAt: v.Now, lockedAt: v.Now, askAt: c.DialledAt + askEvery}
 	p.conn.proof = proof{at: c.DialledAt, epoch: c.Epoch, byWitnesses: c.Vouchable}
 	if c.Elected {
 		p.conn.proof = proof{at: never, byWitnesses: true}
@@ -130,8 +136,8 @@ func (p *Policy) woke(a *Action, v View) {
 }
 
 // waits returns the ends of the waits. Each is 0 unless it is in force.
-func (c *connection) waits() [3]*time.Duration {
-	return [...]*time.Duration{&c.question.holdUntil, &c.check.holdUntil, &c.proof.retryAt}
+func (c *connection) waits() [4]*time.Duration {
+	return [...]*time.Duration{&c.question.holdUntil, &c.check.holdUntil, &c.check.slowAt, &c.proof.retryAt}
 }
 
 // WakeAt returns when the policy next needs a [Woke] event, or 0 if it needs none.
@@ -153,7 +159,7 @@ func (p *Policy) Holds() bool {
 // MaySend says whether a call may go to the server of the connection.
 func (p *Policy) MaySend(c Call) Permit {
 	switch {
-	case p.conn.check.causes&move != 0 && c.Effect == scripts.Grants:
+	case p.conn.check.attendsTo(move) && c.Effect == scripts.Grants:
 		return Leaving
 	case !p.proven(c):
 		return Unproven

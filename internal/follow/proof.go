@@ -17,9 +17,10 @@ type proof struct {
 	at          time.Duration // it did so at this time, or later
 	epoch       uint64        // in which witnesses named the server then
 	byWitnesses bool          // a question is likely to renew the proof, so that no check is needed
-	awaited     int           // no key is set until this check, or a later one, has reached the server; 0: none
+	awaited     int           // no key is set until this dial, or a later one, has reached the server; 0: none
 
 	failure        error // of the latest attempt to renew it
+	failedAt       time.Duration
 	pause, retryAt time.Duration
 }
 
@@ -38,6 +39,13 @@ func (p *Policy) AwaitsWitnesses() bool {
 	return p.conn.proof.byWitnesses && p.conn.check.phase == unchecked
 }
 
+// Proving reports whether a call lacks a proof that is under way, and no attempt to get one has
+// failed since the call began.
+func (p *Policy) Proving(c Call) bool {
+	underWay := p.Checking() || p.conn.question.phase != unasked
+	return !p.proven(c) && underWay && (p.Failure() == nil || p.conn.proof.failedAt < c.Began)
+}
+
 func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Referred }
 
 func (p *Policy) awaitsCheck(c Call) bool {
@@ -51,18 +59,23 @@ func (p *Policy) proven(c Call) bool {
 // proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
 func (p *Policy) proofDue(c Call) bool {
 	conn := &p.conn
-	underWay := conn.check.phase != unchecked && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
+	underWay := conn.check.serves(c) && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
 	return p.needsProof(c) && c.Began >= conn.proof.at+ProofLasts/2 && conn.proof.retryAt == 0 && !underWay
+}
+
+// serves reports whether the check has begun late enough to be a proof for the call.
+func (c *check) serves(call Call) bool {
+	return c.phase == draining || c.phase == dialling && call.Began <= c.latest.Began+ProofLasts
 }
 
 // prove gets the proof that a call needs, unless that is under way or backing off.
 func (p *Policy) prove(a *Action, call Call, v View) {
 	conn, c := &p.conn, &p.conn.check
-	checkHelps := !conn.Elected || p.awaitsCheck(call)
+	checkHelps := (!conn.Elected || p.awaitsCheck(call)) && c.serves(call)
 	switch {
-	case conn.proof.retryAt != 0, checkHelps && c.causes&lackOfProof != 0:
-	case checkHelps && c.phase != unchecked && c.number >= conn.proof.awaited && call.Began <= c.began+ProofLasts:
-		c.causes |= lackOfProof // The running check is recent enough.
+	case conn.proof.retryAt != 0, checkHelps && c.attendsTo(lackOfProof):
+	case checkHelps && c.slowAt != 0 && c.latest.Number >= conn.proof.awaited:
+		c.causes |= lackOfProof
 	case !conn.proof.byWitnesses || p.awaitsCheck(call):
 		p.startCheck(a, lackOfProof, ifDifferent, 0, v)
 	case conn.question.phase == unasked:
@@ -72,18 +85,18 @@ func (p *Policy) prove(a *Action, call Call, v View) {
 
 func (p *Policy) scriptsLost(a *Action, v View) {
 	if p.RestartGuard {
-		p.conn.proof.awaited = p.checks + 1
+		p.conn.proof.awaited = p.dials + 1
 		p.prove(a, Call{Began: v.Now, Effect: scripts.Grants}, v)
 	}
 }
 
-// reached notes that a check has led to the server of the connection.
-func (p *Policy) reached(c *check, epoch uint64) {
-	if c.number >= p.conn.proof.awaited {
+// reached notes that a dial has led to the server of the connection, however long it took.
+func (p *Policy) reached(d Dialling, epoch uint64) {
+	if d.Number >= p.conn.proof.awaited {
 		p.conn.proof.awaited = 0
 	}
 	if !p.conn.Elected {
-		p.proved(c.began, epoch)
+		p.proved(d.Began, epoch)
 	}
 }
 
@@ -98,6 +111,6 @@ func (p *Policy) proved(at time.Duration, epoch uint64) {
 func (p *Policy) disproved(why error, v View) {
 	if pr := &p.conn.proof; p.FailoverGuard || pr.awaited != 0 {
 		pr.pause = min(max(2*pr.pause, minProofPause), maxProofPause)
-		pr.failure, pr.retryAt = why, v.Now+p.jittered(pr.pause)
+		pr.failure, pr.failedAt, pr.retryAt = why, v.Now, v.Now+p.jittered(pr.pause)
 	}
 }

@@ -68,7 +68,7 @@ func (p *Policy) moved(a *Action, holdUntil time.Duration, v View) {
 	if p.falseAlarm {
 		longest = probeEvery
 	}
-	if p.conn.check.causes&move == 0 && p.allow(&p.moves, v.Now, longest) {
+	if !p.conn.check.attendsTo(move) && p.allow(&p.moves, v.Now, longest) {
 		p.startCheck(a, move, always, holdUntil, v)
 	}
 }

@@ -21,12 +21,12 @@ import (
 // A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags =>
 // steps". The node timeout is 400 ms, and a random pause is as long as it can be. Settings and flags
 // of the view stay in force. Before each line the policy is woken as often as it has asked for, and
-// the steps of that come first. The event "may" only shows the permit for a call, and "epoch"
-// that of the proof.
+// the steps of that come first. The event "may" only shows the permit for a call, "waits"
+// whether that may wait for a proof, and "epoch" the epoch of the proof.
 type scenario struct {
 	policy follow.Policy
 	view   follow.View
-	check  int // the latest
+	dials  []follow.Dialling
 }
 
 // start keeps the scenario's time away from 0, which is no time.
@@ -62,7 +62,7 @@ func (s *scenario) handle(e follow.Event) (done []string) {
 		}
 	}
 	if a.Has(follow.Dial) {
-		if s.check = a.Check; !a.OnlyChecks {
+		if s.dials = append(s.dials, a.Dial); !a.OnlyChecks {
 			done = append(done, "to-replace")
 		}
 	}
@@ -79,7 +79,8 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	}
 	s.view.Now = start + at
 	p, v, c := &s.policy, &s.view, follow.Connection{DialledAt: start + at}
-	e := follow.Event{Kind: kinds[words[1]], Call: follow.Call{Began: v.Now}, Check: s.check}
+	e := follow.Event{Kind: kinds[words[1]], Call: follow.Call{Began: v.Now}}
+	dial := len(s.dials)
 
 	f := flag.NewFlagSet(words[1], flag.ContinueOnError)
 	f.BoolVar(&p.FailoverGuard, "failover-guard", p.FailoverGuard, "")
@@ -89,6 +90,11 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.BoolVar(&c.Askable, "askable", false, "")
 	f.BoolVar(&c.Vouchable, "vouchable", false, "")
 	f.BoolVar(&c.Elected, "elected", false, "")
+	f.Func("began", "", func(text string) error {
+		began, err := time.ParseDuration(text)
+		e.Call.Began = start + began
+		return err
+	})
 	f.BoolVar(&e.Call.Referred, "referred", false, "")
 	f.BoolVar(&c.Anonymous, "anonymous", false, "")
 	f.IntVar(&v.InFlight, "in-flight", v.InFlight, "")
@@ -96,13 +102,16 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.BoolVar(&v.Late, "late", v.Late, "")
 	f.BoolVar(&v.Worked, "worked", v.Worked, "")
 	f.Uint64Var(&e.Epoch, "in-epoch", 0, "")
-	f.IntVar(&e.Check, "check", e.Check, "")
+	f.IntVar(&dial, "dial", dial, "")
 	choices(f, &e.Err, map[string]error{"failed": errors.New("failed")})
 	choices(f, &e.Call.Effect, effects)
 	choices(f, &e.Answer, answers)
 	choices(f, &e.Finding, findings)
 	choices(f, &e.Refusal, refusals)
 	require.NoError(t, f.Parse(words[2:]))
+	if dial > 0 {
+		e.Dial = s.dials[dial-1]
+	}
 
 	switch {
 	case words[1] == "connect":
@@ -112,6 +121,8 @@ func (s *scenario) play(t *testing.T, words []string) string {
 		done = append(done, strconv.FormatUint(p.Epoch(), 10))
 	case words[1] == "may":
 		done = append(done, permits[p.MaySend(e.Call)])
+	case words[1] == "waits":
+		done = append(done, strconv.FormatBool(p.Proving(e.Call)))
 	case e.Kind != follow.Used || !p.Passes(e.Call):
 		require.Contains(t, kinds, words[1])
 		done = append(done, s.handle(e)...)

@@ -5,6 +5,7 @@ package guide
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/secret"
@@ -58,6 +59,16 @@ type Access struct {
 	// AuthEmptyPassword makes a user with an empty password log in, as an ACL user with nopass
 	// must. Otherwise an empty password means that no AUTH is sent.
 	AuthEmptyPassword bool
+}
+
+// Patient is a pool.Receiver whose call may wait for a slow proof of the failover guard. Like a
+// pool.LateReceiver it takes late replies, but it is told of them by Overdue. Neither method may block.
+type Patient interface {
+	// WaitsUntil returns the time on the pool's clock until which the call is worth sending.
+	WaitsUntil() time.Duration
+	// Overdue is called when the node timeout is over, and the result is still to come. If the call has
+	// not been sent, it gets another timeout when it is.
+	Overdue(node int, cause error, sent bool)
 }
 
 // Holder is embedded in pool.Config under an unexported alias, so it must export nothing.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
@@ -111,14 +112,27 @@ func (r *route) sendLocked(c *routed, call pool.Call) error {
 
 func (c *routed) Wanted() bool { return c.call.To.Wanted() }
 
-// Late also fails the commands that wait behind this one.
-func (c patient) Late(node int) {
+func (c patient) WaitsUntil() time.Duration {
+	if to, ok := c.call.To.(guide.Patient); ok {
+		return to.WaitsUntil()
+	}
+	return 0
+}
+
+func (c patient) Late(node int) { c.Overdue(node, pool.ErrTimeout, true) }
+
+// Overdue also fails the commands that wait behind this one.
+func (c patient) Overdue(node int, cause error, sent bool) {
 	r := c.route
 	r.mu.Lock()
 	parked := r.parked
 	r.parked, r.stalled = nil, r.inFlight > 0
 	r.mu.Unlock()
-	c.call.To.(pool.LateReceiver).Late(node)
+	if to, ok := c.call.To.(guide.Patient); ok {
+		to.Overdue(node, cause, sent)
+	} else {
+		c.call.To.(pool.LateReceiver).Late(node)
+	}
 	for _, c := range parked {
 		c.fail()
 	}

@@ -16,6 +16,9 @@ type Guard struct {
 
 func (g Guard) marker() string { return guardPrefix + g.KeyPrefix }
 
+// Keys returns the keys of the guard: its marker, and that of the [Term].
+func (g Guard) Keys() []string { return []string{g.marker(), termKey(g.KeyPrefix)} }
+
 // Protect returns c under the guard. Only a call with an [Effect] changes, and a check, which must
 // give the same reply as a renewal.
 func (g Guard) Protect(c *Call) *Call {

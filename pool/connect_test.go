@@ -1,0 +1,127 @@
+package pool_test
+
+import (
+	"context"
+	"net"
+	"net/http/httptrace"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func TestASlowConnectionCountsAndTheErrorNamesWhatIsSlow(t *testing.T) {
+	t.Parallel()
+	const slow = 5 * time.Second
+	for says, slowDown := range map[string]func(*fake) option{
+		"looking up the host name": func(f *fake) option {
+			return withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				trace := httptrace.ContextClientTrace(ctx) // Package net calls the same hooks.
+				trace.DNSStart(httptrace.DNSStartInfo{})
+				_ = pause(ctx, slow)
+				trace.DNSDone(httptrace.DNSDoneInfo{})
+				return f.dial(ctx, network, addr)
+			})
+		},
+		"dialling": func(f *fake) option {
+			return withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				_ = pause(ctx, slow)
+				return f.dial(ctx, network, addr)
+			})
+		},
+		"asking for credentials": func(*fake) option {
+			return withCredentials(func(ctx context.Context) (string, string, error) { return "", "", pause(ctx, slow) })
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := serve(t, &fake{})
+			r := f.rig(t, slowDown(f))
+			var subscribed atomic.Bool
+			f.handle = func(_ int, _ net.Conn, args []string) string {
+				if args[0] == "SUBSCRIBE" {
+					return "*3\r\n" + bulk("subscribe") + bulk(args[1]) + ":1\r\n"
+				}
+				return ":1\r\n"
+			}
+			r.Listen(func(_ string, err error) { subscribed.Store(err == nil) }, func(string) {})
+			for range 2 {
+				err := r.call(t, renew()).Err
+				require.ErrorIs(t, err, pool.ErrTimeout)
+				require.ErrorContains(t, err, says)
+				time.Sleep(slow / 2)
+			}
+			r.mustCall(t, renew())
+			time.Sleep(slow + time.Second) // The subscription begins anew with the first connection.
+			require.True(t, subscribed.Load())
+			require.Equal(t, 2, f.nowOpen(), "the other attempts have ended")
+		})
+	}
+}
+
+func TestAnAnnouncementOvertakesADialThatHangs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{opened: func(n int, _ net.Conn) bool { return n > 1 }})
+		r, b := f.rig(t), newBox()
+		id := r.send(b, renew())
+		time.Sleep(timeout / 2)
+		r.Recheck()
+		require.NoError(t, b.await(t, id).Err)
+	})
+}
+
+func TestASlowLookupShowsThatTheAddressHasMoved(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{info: func(n int) string { return info([]string{"old", "new"}[min(n-1, 1)], 1000) }})
+		r := f.rig(t, func(c *pool.Config) {
+			c.Moved = func(ctx context.Context, server pool.Identity, _ net.Addr) bool {
+				return pause(ctx, 3*time.Second) == nil && server.RunID == "old"
+			}
+		})
+		r.keepBusy(t, 5*time.Second)
+		require.Equal(t, "new", r.Stat().Identity.RunID)
+	})
+}
+
+// This test is not parallel, because it takes the processors away. A round of the scheduler takes
+// about three node timeouts, and more on a busy machine.
+func TestAProcessThatLacksCPUDoesNotBlameTheNode(t *testing.T) {
+	server, err := servers.For(t).Server()
+	require.NoError(t, err)
+	connected := newRig(t, server.Addr(), withTimeout(2*timeout))
+	require.Eventually(t, func() bool { return connected.call(t, renew()).Err == nil }, time.Minute, timeout)
+	hanging := newRig(t, "node:1", withDialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return nil, pause(ctx, time.Hour) }))
+
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var stop atomic.Bool
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	defer stop.Store(true)
+	for range 32 {
+		busy.Go(func() {
+			for !stop.Load() {
+			}
+		})
+	}
+	runtime.Gosched()
+	_, err = server.Do("CLIENT", "PAUSE", 20, "ALL") // The reader must wait for the reply.
+	require.NoError(t, err)
+	require.NoError(t, connected.call(t, renew()).Err)
+	require.ErrorContains(t, hanging.call(t, renew()).Err, "this process is short of CPU")
+}
