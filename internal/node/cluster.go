@@ -36,7 +36,8 @@ type cluster struct {
 	work     *gate.Gate    // refreshes, censuses and retries; Close ends them
 	counting chan struct{} // has a value during a census
 
-	active atomic.Bool // the address is known to belong to a cluster
+	active      atomic.Bool  // the address is known to belong to a cluster
+	connectTook atomic.Int64 // how long the latest connection to a member took to open
 
 	mu         sync.Mutex // guards what follows, and the members; taken with that of a route held
 	view       *topology.Cluster
@@ -85,7 +86,11 @@ func (n *cluster) Endpoint() string { return n.seed.Endpoint() }
 func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	admit := func(ctx context.Context, s topology.Server) error { return n.admit(ctx, endpoint, s) }
+	began := n.clock.Elapsed()
+	admit := func(ctx context.Context, s topology.Server) error {
+		n.connectTook.Store(int64(n.clock.Elapsed() - began))
+		return n.admit(ctx, endpoint, s)
+	}
 	elect := func(ctx context.Context, id string) (guide.Verdict, error) { return n.elect(ctx, endpoint, id) }
 	return guide.Destination{Ways: n.view.Ways(endpoint), Admit: admit, Elect: elect}, nil
 }

@@ -105,7 +105,7 @@ func (n *cluster) census(ctx context.Context, needed func(now time.Duration) boo
 
 // collect asks the witnesses of a census until it is concluded.
 func (n *cluster) collect(ctx context.Context, census *topology.Census, first *testimony) {
-	asking, cancel := context.WithTimeout(ctx, 3*n.patience) // Connecting may take four.
+	asking, cancel := context.WithTimeout(ctx, 3*n.patience+time.Duration(n.connectTook.Load()))
 	defer cancel()
 	answers, pending := make(chan testimony, len(census.Witnesses)+1), 0
 	var prompt, overdue <-chan time.Time

@@ -10,7 +10,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/internal/topology"
 )
 
@@ -68,28 +67,23 @@ func (n *cluster) keepWinnerLocked() {
 	}
 }
 
-// ballot is the answer of the server at an endpoint.
-type ballot struct {
-	endpoint string
-	roster   slots.Roster
-	err      error
-}
-
-// holdElection carries out a [topology.Election], within the node timeout.
+// holdElection carries out a [topology.Election]. It waits the longer, the slower its voters have been.
 func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.patience)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ballots, slowness, slow := make(chan ballot), time.After(n.patience/8), false
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	election := n.view.Election(n.elections.slot)
+	election, began := n.view.Election(n.elections.slot), n.clock.Elapsed()
+	var asked []*witness[ballot]
 	for ctx.Err() == nil {
 		ask, over := election.Next(slow)
-		if over {
-			break
-		}
 		for _, endpoint := range ask {
-			n.askLocked(endpoint, ballots, ctx.Done()) //nolint:contextcheck // Connections outlive the election.
+			asked = append(asked, n.askLocked(endpoint, ballots, ctx.Done())) //nolint:contextcheck // Connections outlive the election.
+		}
+		left := began + longestPatience(asked) - n.clock.Elapsed()
+		if over || left <= 0 {
+			break
 		}
 		n.mu.Unlock()
 		var b ballot
@@ -97,6 +91,7 @@ func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
 		case b = <-ballots:
 		case <-slowness:
 			slow = true
+		case <-time.After(left):
 		case <-ctx.Done():
 		}
 		n.mu.Lock()
@@ -114,25 +109,24 @@ func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
 	return owner, err
 }
 
-// askLocked has a goroutine send the ballot of the server at an endpoint, unless it is unwanted by then.
-func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-chan struct{}) {
-	if !n.work.Enter() {
-		return
-	}
+// askLocked has the ballot of the server at an endpoint sent, unless it is unwanted by then.
+func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-chan struct{}) *witness[ballot] {
 	v := n.elections.voters[endpoint]
 	if v == nil {
 		v = n.newVoter(endpoint)
 		n.elections.voters[endpoint] = v
 	}
-	v.askedAt = n.clock.Elapsed()
-	go func() {
+	if v.askedAt = n.clock.Elapsed(); n.work.Enter() {
 		defer n.work.Done()
-		roster, err := v.ask(unwanted)
-		select {
-		case ballots <- ballot{endpoint, roster, err}:
-		case <-unwanted:
-		}
-	}()
+		v.ask(func(b ballot, err error) {
+			b.endpoint, b.err = endpoint, cmp.Or(err, b.err)
+			select {
+			case ballots <- b:
+			case <-unwanted:
+			}
+		})
+	}
+	return v.witness
 }
 
 // dismissIdleVotersLocked closes the connections that recent elections have not needed.

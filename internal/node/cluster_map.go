@@ -53,12 +53,22 @@ func (n *cluster) keepRefreshing() {
 		}
 		if now := n.clock.Elapsed(); state.wanted || now >= due {
 			_ = n.Refresh(n.work.Closing) // the next failure or redirect asks again
-			n.census(n.work.Closing, func(now time.Duration) bool { return n.view.CensusDue(now, n.troubledLocked) }, nil)
+			n.startCensus()
 			due = now + min((now-began)/watchDivisor, maxWatchPause)
 		}
 		if !n.sleep(refreshPause) {
 			return
 		}
+	}
+}
+
+// startCensus takes a census in the background if one is due and none is running. It may wait long
+// for a master that hangs, and the map must be read meanwhile.
+func (n *cluster) startCensus() {
+	if len(n.counting) == 0 {
+		n.work.Go(func() {
+			n.census(n.work.Closing, func(now time.Duration) bool { return n.view.CensusDue(now, n.troubledLocked) }, nil)
+		})
 	}
 }
 

@@ -8,77 +8,43 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
-	"github.com/redquorum/go-redlock/pool"
 )
 
-// voter asks one server of a cluster for its roster, on a connection that stays open. Only
-// questions cause traffic. Each answer says who gives it, so an old connection misleads nobody.
+// voter asks one server of a cluster for its roster. The connection is not pinged. Each reply has the
+// server's node id, so a vote is never credited to the wrong member.
 type voter struct {
-	node     *cluster
+	*witness[ballot]
+	askedAt time.Duration // guarded by cluster.mu
+}
+
+// ballot is the answer of the server at an endpoint.
+type ballot struct {
 	endpoint string
-	askedAt  time.Duration // guarded by cluster.mu
-
-	ctx     context.Context // ends with dismiss, or with the node
-	dismiss context.CancelFunc
-
-	turn   chan struct{} // held during a question; guards what follows
-	conn   redis.Conn    // nil without one
-	hangUp context.CancelFunc
+	roster   slots.Roster
+	err      error
 }
 
 func (n *cluster) newVoter(endpoint string) *voter {
-	v := &voter{node: n, endpoint: endpoint, turn: make(chan struct{}, 1)}
-	v.ctx, v.dismiss = context.WithCancel(n.work.Closing)
-	return v
+	connect := func(ctx context.Context) (func() (ballot, error), error) { return n.connectVoter(ctx, endpoint) }
+	return &voter{witness: newWitness(n.work.Closing, witnessConfig[ballot]{timeout: n.patience, clock: n.clock, spawn: n.work.Go, connect: connect})}
 }
 
-// ask finishes a question that has begun even if it becomes unwanted, so that the connection stays.
-func (v *voter) ask(unwanted <-chan struct{}) (r slots.Roster, err error) {
-	select {
-	case v.turn <- struct{}{}:
-		defer func() { <-v.turn }()
-	case <-unwanted:
-		return r, pool.ErrTimeout
-	}
-	if v.conn != nil {
-		r, err = v.query(v.node.patience / 2) // A router may have forgotten it, so leave time for another.
-	}
-	if v.conn == nil {
-		if err = v.connect(); err == nil {
-			r, err = v.query(v.node.patience)
-		}
-	}
-	return r, err
-}
-
-// connect is called by a goroutine that the node waits for.
-func (v *voter) connect() error {
-	server, err := v.node.seed.Member(v.endpoint, nil)
+// connectVoter is called by a goroutine that the node waits for.
+func (n *cluster) connectVoter(ctx context.Context, endpoint string) (query func() (ballot, error), err error) {
+	server, err := n.seed.Member(endpoint, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	ctx, hangUp := context.WithCancel(v.ctx)
-	v.node.work.Go(func() {
+	n.work.Go(func() {
 		<-ctx.Done()
 		_ = server.Close() // It returns no error.
 	})
-	v.hangUp = hangUp
-	if v.conn, err = server.Connect(ctx); err != nil {
-		hangUp()
-	}
-	return err
-}
-
-// query asks on the open connection, and drops it unless it can serve the next question.
-func (v *voter) query(timeout time.Duration) (slots.Roster, error) {
-	timer := time.AfterFunc(timeout, v.hangUp) // The connections of a tunnel may have no deadlines.
-	text, err := redis.String(redis.DoWithTimeout(v.conn, 0, "CLUSTER", "NODES"))
-	if !timer.Stop() {
-		err = pool.ErrTimeout
-	}
-	if kind := refusal.Of(err); err != nil && (kind == refusal.None || kind == refusal.LoggedOut) {
-		v.hangUp()
-		v.conn = nil
-	}
-	return slots.ParseRoster(text, v.endpoint), err
+	conn, err := server.Connect(ctx)
+	return func() (ballot, error) {
+		text, err := redis.String(redis.DoWithTimeout(conn, 0, "CLUSTER", "NODES"))
+		if kind := refusal.Of(err); err != nil && (kind == refusal.None || kind == refusal.LoggedOut) {
+			return ballot{}, err
+		}
+		return ballot{roster: slots.ParseRoster(text, endpoint), err: err}, nil // A new connection would be refused, too.
+	}, err
 }

@@ -3,13 +3,18 @@
 //
 // Package topology has the rules that choose a master. This package asks the witnesses, as follows.
 //
+// A poll of Sentinels or an election waits for two node timeouts, plus twice the time that its slowest
+// witness has last taken. A question that it leaves open goes on for 15 seconds, and keeps its
+// connection. So a slow witness costs one poll at most, and a frozen one only those that need its vote.
+//
 // # Sentinels
 //
 // A group is asked for each new connection to the master, and twice a second while it is in use.
 // Without the failover guard, a poll that finds no majority waits a quarter of the node timeout for
 // more answers. Each Sentinel has one connection for questions and one for announcements. They are
 // replaced after 20 seconds of use or 10 idle ones, and so follow addresses that have been pointed
-// at another group.
+// at another group. While a Sentinel's master is down they are replaced sooner, with backoff, because
+// a service name may lead to a better informed Sentinel next time.
 //
 // # Clusters
 //

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -97,30 +98,28 @@ func (g *group) judge(ctx context.Context, old topology.Master, s topology.Serve
 	return guide.Verdict{Answer: follow.Unmoved}, nil
 }
 
-// poll asks the Sentinels for their master. It uses no answer from before the call.
+// poll asks the Sentinels for their master. It uses no answer from before the call, and waits the
+// longer, the slower they have been.
 func (g *group) poll(ctx context.Context) (topology.Master, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	poll, answered := g.view.Poll(g.clock.Elapsed()), make(chan struct{}, 1)
+	began := g.clock.Elapsed()
+	poll, answered := g.view.Poll(began), make(chan struct{}, 1)
+	var asked []*witness[topology.Report]
 	for ctx.Err() == nil {
 		now := g.clock.Elapsed()
 		step := poll.Next(now)
 		for _, endpoint := range step.Ask {
-			g.askLocked(poll, endpoint, ctx.Done(), answered) //nolint:contextcheck // connections outlive the poll
+			asked = append(asked, g.askLocked(poll, endpoint, answered)) //nolint:contextcheck // connections outlive the poll
 		}
-		if step.Done {
+		end := began + longestPatience(asked)
+		if step.Done || now >= end {
 			break
-		}
-		var wake <-chan time.Time
-		if step.WakeAt != 0 {
-			wake = time.After(step.WakeAt - now)
 		}
 		g.mu.Unlock()
 		select {
 		case <-answered:
-		case <-wake:
+		case <-time.After(min(cmp.Or(step.WakeAt, end), end) - now):
 		case <-ctx.Done():
 		}
 		g.mu.Lock()
@@ -133,15 +132,14 @@ func (g *group) poll(ctx context.Context) (topology.Master, error) {
 	return m, err
 }
 
-// askLocked has a goroutine add the answer from an endpoint to the poll, and signal that.
-func (g *group) askLocked(poll *topology.Poll, endpoint string, unwanted <-chan struct{}, answered chan<- struct{}) {
+// askLocked has the answer from an endpoint added to the poll, and that signalled.
+func (g *group) askLocked(poll *topology.Poll, endpoint string, answered chan<- struct{}) *witness[topology.Report] {
 	s := g.sentinels[endpoint]
 	if s == nil {
 		s = g.newSentinel(endpoint, g.poolOfLocked(endpoint))
 		g.sentinels[endpoint] = s
 	}
-	g.wg.Go(func() {
-		report := s.ask(unwanted)
+	s.askForMaster(func(report topology.Report) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		poll.Add(endpoint, report, g.clock.Elapsed())
@@ -150,6 +148,7 @@ func (g *group) askLocked(poll *topology.Poll, endpoint string, unwanted <-chan 
 		default:
 		}
 	})
+	return s.witness
 }
 
 // poolOf returns a new pool for a Sentinel. One that the URL does not list is reached like the others.

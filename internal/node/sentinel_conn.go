@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -20,99 +21,77 @@ const (
 	redialAfter = 20 * time.Second
 	// redialIdle is the time without a question after which a router may have forgotten it.
 	redialIdle = 10 * time.Second
+	// redialDown is how soon it is replaced if the Sentinel's master is down, before backoff. The address
+	// may be that of a service, which leads to a better informed Sentinel next time.
+	redialDown = 500 * time.Millisecond
 )
 
-// sentinel speaks to one Sentinel of a group. Only questions cause traffic.
+// sentinel speaks to one Sentinel of a group.
 type sentinel struct {
+	*witness[topology.Report]
 	group    *group
 	endpoint string
 	server   *pool.Pool // only opens connections
 
-	ctx     context.Context // ends with dismiss, or with the group
-	dismiss context.CancelFunc
+	masterDown atomic.Bool // in the latest answer
 
-	turn      chan struct{} // held during a question; guards what follows
-	line      *line         // nil without one
-	askedAt   time.Duration
-	redialAt  time.Duration
-	redialled chan *line // gets its replacement, or nil; nil unless one is being dialled
-}
-
-// line is a connection for questions, with the subscription beside it.
-type line struct {
-	conn   redis.Conn
-	hangUp context.CancelFunc // closes both
-	known  *introduction      // nil until the first question
+	// Only redial uses these.
+	askedAt, dialledAt time.Duration
+	downPause          time.Duration               // the age at which a line is replaced while the master is down
+	redialled          chan *line[topology.Report] // gets the replacement, or nil; nil unless one is being dialled
 }
 
 func (g *group) newSentinel(endpoint string, server *pool.Pool) *sentinel {
-	s := &sentinel{group: g, endpoint: endpoint, server: server, turn: make(chan struct{}, 1)}
-	s.ctx, s.dismiss = context.WithCancel(g.ctx)
+	s := &sentinel{group: g, endpoint: endpoint, server: server}
+	s.witness = newWitness(g.ctx, witnessConfig[topology.Report]{timeout: g.timeout, clock: g.clock, spawn: g.wg.Go, connect: s.dial, prepare: s.redial})
 	return s
 }
 
-// ask asks for the master. A question that has begun is finished even if it becomes unwanted, so
-// that the slowest Sentinel keeps its connection.
-func (s *sentinel) ask(unwanted <-chan struct{}) topology.Report {
-	r, err := s.askInTurn(unwanted)
-	if err != nil {
-		return topology.Report{Err: fmt.Errorf("asking Sentinel %s: %w", s.endpoint, explained(err)), Permanent: pool.Permanent(err)}
-	}
-	return r
+// askForMaster has another goroutine call tell with the Sentinel's report.
+func (s *sentinel) askForMaster(tell func(topology.Report)) {
+	s.ask(func(r topology.Report, err error) {
+		if s.masterDown.Store(r.MasterDown); err != nil {
+			r = topology.Report{Err: fmt.Errorf("asking Sentinel %s: %w", s.endpoint, explained(err)), Permanent: pool.Permanent(err)}
+		}
+		tell(r)
+	})
 }
 
-func (s *sentinel) askInTurn(unwanted <-chan struct{}) (r topology.Report, err error) {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-unwanted:
-		return r, pool.ErrTimeout
-	}
-	s.redial()
-	if s.line != nil {
-		r, err = s.query(s.group.timeout / 2) // A router may have forgotten it, so leave time for another.
+// redial replaces a line that is old, has been idle, or leads to a Sentinel whose master is down. One
+// that works stays until its replacement is ready, so a resolver that fails costs no answer.
+func (s *sentinel) redial() {
+	now, maxAge := s.clock.Elapsed(), redialAfter
+	if s.masterDown.Load() {
+		maxAge = min(s.downPause, maxAge)
+	} else {
+		s.downPause = redialDown
 	}
 	if s.line == nil {
-		if s.line, err = s.connect(); err == nil {
-			s.redialAt = s.group.clock.Elapsed() + redialAfter
-			r, err = s.query(s.group.timeout)
-		}
+		s.dialledAt = now // The question opens one.
 	}
-	return r, err
-}
-
-// redial replaces a line that is old or has been idle. One that works stays until its replacement
-// is ready, so a resolver that fails costs no answer.
-func (s *sentinel) redial() {
-	now := s.group.clock.Elapsed()
-	due := now >= min(s.redialAt, s.askedAt+redialIdle)
+	due := now >= min(s.dialledAt+maxAge, s.askedAt+redialIdle)
 	if s.askedAt = now; due && s.line != nil && s.redialled == nil {
-		redialled, done := make(chan *line, 1), make(chan struct{})
-		s.redialAt, s.redialled = now+redialAfter, redialled
-		s.group.wg.Go(func() {
+		redialled, done := make(chan *line[topology.Report], 1), make(chan struct{})
+		s.dialledAt, s.downPause, s.redialled = now, min(2*s.downPause, redialAfter), redialled
+		s.spawn(func() {
 			defer close(done)
-			next, _ := s.connect() // The next redial tries again.
+			next, _ := s.open(s.ctx) // The next redial tries again.
 			redialled <- next
 		})
 		select {
 		case <-done:
-		case <-time.After(s.group.timeout / 8):
+		case <-time.After(s.timeout / 8):
 		}
 	}
 	select {
 	case next := <-s.redialled:
 		if s.redialled = nil; next != nil {
-			s.hangUp()
+			if s.line != nil {
+				s.line.hangUp()
+			}
 			s.line = next
 		}
 	default:
-	}
-}
-
-func (s *sentinel) hangUp() {
-	if s.line != nil {
-		s.line.hangUp()
-		s.line = nil
 	}
 }
 
@@ -129,38 +108,24 @@ func explained(err error) error {
 	}
 }
 
-func (s *sentinel) connect() (*line, error) {
-	ctx, cancel := context.WithCancel(s.ctx)
+// dial opens a connection for questions, with the subscription beside it.
+func (s *sentinel) dial(ctx context.Context) (query func() (topology.Report, error), err error) {
 	conn, err := s.server.Connect(ctx)
 	if err != nil {
-		cancel()
 		return nil, err
 	}
-	s.group.wg.Go(func() { s.listen(ctx) })
-	return &line{conn: conn, hangUp: cancel}, nil
-}
-
-// query asks on the open line, and drops it unless it can serve the next question.
-func (s *sentinel) query(timeout time.Duration) (r topology.Report, err error) {
-	l := s.line
-	if l.known == nil {
-		timeout *= 2 // The introduction takes a round trip, too.
-	}
-	timer := time.AfterFunc(timeout, l.hangUp) // The connections of a tunnel may have no deadlines.
-	if l.known == nil {
-		l.known = new(introduction)
-		*l.known, err = introduce(l.conn)
-	}
-	if err == nil {
-		r, err = l.known.report(l.conn, s.group.masterName)
-	}
-	if !timer.Stop() {
-		err = pool.ErrTimeout
-	}
-	if err != nil {
-		s.hangUp()
-	}
-	return r, err
+	s.spawn(func() { s.listen(ctx) })
+	var known *introduction
+	return func() (topology.Report, error) {
+		if known == nil {
+			in, err := introduce(conn)
+			if err != nil {
+				return topology.Report{}, err
+			}
+			known = &in
+		}
+		return known.report(conn, s.group.masterName)
+	}, nil
 }
 
 // listen has the pool ask again when a failover is announced. That only saves the time until the

@@ -87,7 +87,8 @@ func parseMaster(fields info.Fields, addr []string) (topology.Report, error) {
 	if claim.Endpoint == endpointOf(fields["ip"], fields["port"]) && strings.Trim(fields["runid"], "0") != "" {
 		claim.RunID, claim.RunIDAge = fields["runid"], time.Duration(number("info-refresh"))*time.Millisecond
 	}
-	return topology.Report{Master: claim, Quorum: number("quorum"), Others: number("num-other-sentinels")}, nil
+	down := strings.Contains(fields["flags"], "s_down")
+	return topology.Report{Master: claim, MasterDown: down, Quorum: number("quorum"), Others: number("num-other-sentinels")}, nil
 }
 
 // endpointOf returns "" unless host and port can be dialled.

@@ -37,7 +37,8 @@ func names(host string, epoch int) string {
 type fakeGroup struct {
 	*group
 	dials, questions atomic.Int32
-	mu               sync.Mutex // guards the replies
+	delay            atomic.Int64 // of each answer, in addition
+	mu               sync.Mutex   // guards the replies
 }
 
 // fake returns a group whose Sentinels reply in the given order, a millisecond apart.
@@ -61,7 +62,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 					_, _ = fmt.Fprintf(server, "+%d\r\n", i)
 				case len(args) == 3 && args[1] == "MASTER":
 					f.questions.Add(1)
-					time.Sleep(time.Duration(i) * time.Millisecond)
+					time.Sleep(time.Duration(i)*time.Millisecond + time.Duration(f.delay.Load()))
 					_, _ = io.WriteString(server, reply)
 				}
 			}
@@ -72,7 +73,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		require.NoError(t, n.Close())
-		time.Sleep(10 * time.Millisecond) // The fakes may be about to reply.
+		time.Sleep(time.Minute) // The fakes may be about to reply.
 	})
 	f.group, _ = n.(*group)
 	return f
@@ -140,6 +141,49 @@ func TestSentinelsAreDialledAgainFromTimeToTime(t *testing.T) {
 			copy(replies, slices.Repeat([]string{step.next}, 3))
 			f.mu.Unlock()
 		}
+	})
+}
+
+func TestSlowSentinelsKeepTheirConnectionsAndCostOnePollAtMost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := fake(t, time.Minute, slices.Repeat([]string{names("a", 0)}, 3)...)
+		_, err := f.poll(t.Context())
+		require.NoError(t, err)
+		f.delay.Store(int64(3 * f.timeout))
+		_, err = f.poll(t.Context())
+		require.ErrorContains(t, err, "no answer from Sentinel")
+
+		dials := f.dials.Load()
+		for range 3 {
+			_, err = f.poll(t.Context())
+			require.NoError(t, err)
+		}
+		require.Equal(t, dials, f.dials.Load())
+	})
+}
+
+func TestASentinelWhoseMasterIsDownIsDialledAgainWithBackoff(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		down := strings.Replace(names("gone", 0), "*2\r\n", "*4\r\n$5\r\nflags\r\n$6\r\ns_down\r\n", 1)
+		replies := slices.Repeat([]string{down}, 3)
+		f := fake(t, 0, replies...)
+		pollFor := func(d time.Duration) (master string) {
+			for began := time.Now(); time.Since(began) < d; time.Sleep(100 * time.Millisecond) {
+				m, err := f.poll(t.Context())
+				require.NoError(t, err)
+				master = m.Ways()[0].Endpoint
+			}
+			return master
+		}
+		require.Equal(t, "gone:1", pollFor(2*time.Second))
+		require.EqualValues(t, 3*2*3, f.dials.Load(), "at first, after 0.5 s and after another second")
+
+		f.mu.Lock()
+		copy(replies, slices.Repeat([]string{names("alive", 0)}, 3))
+		f.mu.Unlock()
+		require.Equal(t, "alive:1", pollFor(2*time.Second))
 	})
 }
 

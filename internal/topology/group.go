@@ -11,9 +11,11 @@ type Report struct {
 	ID      string // by which its peers know it; empty before Redis 6.2, or if an ACL hides it
 	Process string // its own run id, which stands in for a missing ID; may be empty, too
 	Master  Claim
-	Quorum  int
-	Others  int    // how many other Sentinels it knows
-	Peers   []Peer // these; empty if an ACL hides them
+	// MasterDown says that the Sentinel cannot reach that master. Its vote counts all the same.
+	MasterDown bool
+	Quorum     int
+	Others     int    // how many other Sentinels it knows
+	Peers      []Peer // these; empty if an ACL hides them
 
 	Err       error // why there is no answer; the fields above are then zero
 	Permanent bool  // Err lasts until a configuration is changed
