@@ -81,12 +81,12 @@ func (k *Lock) spreadLocked(now time.Duration) {
 	k.checkLocked(now, ready)
 }
 
-// canSpreadLocked reports whether a quorum that has the keys, and a node that lacks them, are ready.
-// A renewal that is under way does the work of a round.
+// canSpreadLocked reports whether a quorum is ready, of which some nodes have the keys and some
+// lack them. A renewal that is under way does the work of a round.
 func (k *Lock) canSpreadLocked(ready lease.Set) bool {
 	if k.renewal != nil && !k.renewal.settled {
 		return false
 	}
 	lacking := k.spread.lacking
-	return ready&lacking != 0 && (ready&^lacking).Len() >= lease.Quorum(k.lease.Size)
+	return ready&lacking != 0 && ready&^lacking != 0 && ready.Len() >= lease.Quorum(k.lease.Size)
 }

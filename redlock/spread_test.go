@@ -34,6 +34,15 @@ func TestTheWinnerOfARaceSoonSurvivesTheLossOfANode(t *testing.T) {
 	})
 }
 
+func TestALockOnABareQuorumSpreadsAfterOneOfItsNodesHasStopped(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, k := narrowlyWon(t, time.Second, redlock.WithAutoRenew(true))
+		c.Node(0).Stop()
+		time.Sleep(2 * redlock.DefaultTTL)
+		require.NoError(t, k.Err())
+	})
+}
+
 func TestSpreadingKeepsALockWhoseNodeRestartsWithItsData(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, k := narrowlyWon(t, time.Hour)

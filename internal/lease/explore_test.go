@@ -360,6 +360,7 @@ func (x *explorer) tick(w *world, c int) {
 		pass(&l.Nodes[n].Until)
 		pass(&l.Nodes[n].Missed)
 		pass(&l.Nodes[n].Checked)
+		pass(&l.Nodes[n].Copied)
 		for i := range s.link[c].len() {
 			s.link[c].q[i].until--
 		}
@@ -410,7 +411,9 @@ func (x *explorer) settle(w *world) {
 			s.denied[c] = s.denied[c] && l.Phase != Ended
 			past(&node.Until, 0)
 			past(&node.Checked, 0)
-			node.Lacks = false // the explorer checks at any time
+			past(&node.Copied, 0)
+			node.Had = node.Had && x.renews // Only a renewal or a check leads to a refill.
+			node.Lacks = false              // the explorer checks at any time
 			if node.Missed != 0 {
 				past(&node.Missed, now)
 			}

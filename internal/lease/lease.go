@@ -114,10 +114,12 @@ type Node struct {
 	Keys    Keys
 	Pending bool          // the attempt waits for its answer
 	Voted   bool          // it has voted for Number, by returning it or by raising its counter to it
+	Had     bool          // it has had the keys at some time
 	Lacks   bool          // it has not got the keys, for a reason that may pass: see [Lease.Lacking]
 	Until   time.Duration // it has promised to keep the keys until then; 0: no promise
 	Missed  time.Duration // what Until would be, had it renewed the keys when they were missing or taken; 0: they were not
 	Checked time.Duration // what Until would be, had it renewed the keys when a check found them; 0: none did
+	Copied  time.Duration // what Missed was when it was refilled on the word of less than a quorum; 0: it was not
 	Server  uint64        // that has promised or refused it last; 0: unknown
 }
 
@@ -397,8 +399,9 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	}
 }
 
-// noteLack keeps [Lease.Lacking] up to date.
+// noteLack keeps [Lease.Lacking] and Had up to date.
 func (n *Node) noteLack(c Command, r Reply) {
+	n.Had = n.Had || r.Result == Done
 	switch {
 	case r.Result == Taken, r.Result == Unsent && c.Op == Acquire:
 		n.Lacks = true
@@ -464,20 +467,40 @@ func (l *Lease) confirm(now time.Duration) Command {
 // others: otherwise it could bring back a lock whose keys were deleted on purpose. The
 // new keys last no longer than those of the quorum, so a refill never acts as a renewal.
 //
+// A lock on a bare quorum would then need all of its nodes to spread, and be lost with any of them. So
+// nodes that have never had the keys may complete that quorum for their own refill. They are a
+// minority, and cannot renew a deleted lock by themselves.
+//
 // A node gets no second command that sets the keys while one is on its way: a release could not tell them apart.
 func (l *Lease) refill(now time.Duration) Command {
 	if l.Resuming || l.NoRefill {
 		return Command{}
 	}
-	to := l.where(func(n Node) bool {
-		return n.Missed != 0 && l.seenSince(n.Missed) && (n.Keys == Free || n.Keys == Maybe)
-	})
+	var to Set
+	for i, n := range l.nodes() {
+		if n.Missed == 0 || n.Keys != Free && n.Keys != Maybe {
+			continue
+		}
+		switch seen := l.seenSince(n.Missed); {
+		case seen.Len() >= l.quorum():
+			to |= 1 << i
+		case !n.Had && seen != 0 && (seen|l.neverHad(n.Missed)).Len() >= l.quorum():
+			to |= 1 << i
+			l.Nodes[i].Copied = n.Missed
+		}
+	}
 	return l.set(Command{Op: Refill, To: to, At: now, TTL: l.Deadline() + l.Drift - now, Number: l.Number})
 }
 
-// seenSince reports whether a quorum had the keys in the round in which a node missed them, or later.
-func (l *Lease) seenSince(missed time.Duration) bool {
-	return l.count(func(n Node) bool { return max(n.Until, n.Checked) >= missed }) >= l.quorum()
+// seenSince returns the nodes that had the keys in the round in which a node missed them, or later.
+// Keys that were copied because of that very round say nothing more about it.
+func (l *Lease) seenSince(missed time.Duration) Set {
+	return l.where(func(n Node) bool { return max(n.Until, n.Checked) >= missed && n.Copied < missed })
+}
+
+// neverHad returns the nodes that have never had the keys, and have said so in a round or later.
+func (l *Lease) neverHad(round time.Duration) Set {
+	return l.where(func(n Node) bool { return !n.Had && n.Missed >= round })
 }
 
 // set notes that a command sets keys, and returns it.
