@@ -29,7 +29,8 @@
 //     and backoff. Nobody may hold the lock, and then no release will come. If its vote may
 //     have hidden a release from the queue, it rechecks after the claim that keeps it from waking.
 //  8. follow: A waiter leaves a node that the holder keeps lacking. The holder may be cut off from
-//     that node, and would never wake anybody there. Behind readers it stays, or others that queue
+//     that node, and would never wake anybody there. Or waiters near that node pass its key among
+//     themselves, and keep the holder off it. Behind readers a waiter stays, or others that queue
 //     there would get turns, and pass its bar.
 //  9. poll: A waiter that cannot be woken retries at its retry delay, as when the holder uses
 //     another library.

@@ -34,8 +34,8 @@ type Waiter struct {
 	progressAt time.Duration // when the waiter last made an attempt or moved up
 	retries    int           // the attempts and rechecks since the last turn
 	splits     int           // the attempts in a row that may have split the votes
-	splitAt    time.Duration // when the first of them ended
 	splitDelay time.Duration // the sleep after the latest attempt if it is one of them, or 0
+	lackedAt   time.Duration // when an attempt first showed that a holder lacks the queue's node, or 0
 }
 
 // Avoided returns the nodes at which the waiter does not want to queue.
@@ -115,9 +115,7 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 	w.retries++
 	w.hasTurn, w.admitted = false, false
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
-		if w.splits++; w.splits == 1 {
-			w.splitAt = v.Now
-		}
+		w.splits++
 		// Rivals need about as long as this attempt did, unless it waited for a node that hangs.
 		attempt := min(max(r.Took, minRoundTrip), v.ClaimWindow)
 		w.splitDelay = min(w.retryDelay(v), minRoundTrip+w.Random(doubled(attempt, w.splits)))
@@ -132,9 +130,14 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
 	free, split := p.TTL == 0, w.splitDelay > 0
-	lacking := split && free && w.refusal.ByQuorum && !w.refusal.Shared && !w.refusal.Refused.Has(w.node)
+	// The key that a join finds may be another waiter's, so it does not outweigh a vote of the node.
+	unheld := w.refusal.Granted.Has(w.node) || free && !w.refusal.Refused.Has(w.node)
+	lacking := split && unheld && w.refusal.ByQuorum && !w.refusal.Shared
+	if lacking && w.lackedAt == 0 {
+		w.lackedAt = max(w.refusedAt, 1)
+	}
 	switch {
-	case lacking && w.refusedAt-w.splitAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
+	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
 		return w.join()
 	case split && (free || !w.refusal.ByQuorum): // split
