@@ -44,8 +44,10 @@ func keep(parent context.Context, lock *redlock.Lock, grace, margin time.Duratio
 				return
 			case left <= margin:
 				attempt, done := context.WithTimeout(ctx, left)
-				if why = lock.Renew(attempt); why == nil {
+				if err := lock.Renew(attempt); err == nil {
 					why = errMaximum // if it is no longer than before
+				} else if attempt.Err() == nil || !errors.Is(why, redlock.ErrNoQuorum) {
+					why = err // A renewal that was cut short knows less than one that has failed.
 				}
 				done()
 				pause(ctx, min(left, margin/4))
