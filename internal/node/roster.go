@@ -13,6 +13,8 @@ type Roster struct {
 	Entries  []Entry // Sentinels first, and each master before its replicas
 	// Witnesses is how many there are, including those without an entry.
 	Witnesses int
+	// Listed is how many Sentinels the URL lists. One that answers at two addresses counts once.
+	Listed int
 	// Quorum is how many Sentinels must agree that the master is down.
 	Quorum int
 	// SlotOwners is how many masters of a cluster have slots. Only they vote in a failover.

@@ -66,7 +66,8 @@ func (s *sentinelCall) addListed(ctx context.Context, r *Roster, endpoints []str
 	for i := range listed {
 		s.addOnce(r, &listed[i])
 	}
-	r.Witnesses = max(r.Witnesses, len(r.Entries)+r.Omitted)
+	r.Listed = len(r.Entries) + r.Omitted
+	r.Witnesses = max(r.Witnesses, r.Listed)
 }
 
 // addAnnounced adds the Sentinels that have not answered at a listed address.

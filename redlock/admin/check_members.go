@@ -141,6 +141,19 @@ func (c *crew) lacksMajority() bool {
 	return c.guarded && votes <= c.Witnesses/2 && len(c.describe(c.failsAsWitness)) > 0
 }
 
+// accumulatesDeadSentinels reports whether Sentinels seem to return with new ids. Each such return
+// adds a member to the group and leaves a dead one behind, whereas an outage adds none. So the group
+// must be larger than the URL's list, and than the usual three, since a URL may list only some.
+// A single dead Sentinel is evidence only if the URL lists as many Sentinels as remain without it.
+func (c *crew) accumulatesDeadSentinels() bool {
+	const usual = 3
+	dead := len(c.describe(func(e *node.Entry, state MemberState) bool {
+		return e.Role == node.AsSentinel && state == MemberDown
+	}))
+	grown := c.Witnesses > max(c.Listed, usual)
+	return grown && (dead > 1 || dead == 1 && c.Witnesses-dead == c.Listed)
+}
+
 // lacksVoters reports whether a cluster has replicas for its locks, but too few masters to elect one.
 // An election needs a majority of the masters with slots, and the failed master counts among them.
 func (c *crew) lacksVoters() bool {

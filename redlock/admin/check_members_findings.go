@@ -48,6 +48,10 @@ func (c *crew) witnessFinding() Finding {
 		Endangers: "availability: a failover needs a majority of the witnesses, and so does every lock under the failover guard",
 		Fix:       "start each Sentinel, and let clients reach it and log in; after removing one for good, run SENTINEL RESET on the others, one at a time",
 	}
+	if c.accumulatesDeadSentinels() {
+		f.Fix += `; if Sentinels return with an empty disk and a new address, give each its own fixed "sentinel myid" (40 hex digits) ` +
+			"in its configuration, because the group counts every old id as a Sentinel that is down"
+	}
 	witnesses := "Sentinels"
 	if c.Overseer == node.ByCluster {
 		witnesses = "members"

@@ -3,12 +3,14 @@ package admin_test
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/node"
@@ -108,6 +110,36 @@ func TestWhatARosterMeans(t *testing.T) {
 			got += " fragile"
 		}
 		assert.Equal(t, test.want, got, name)
+	}
+}
+
+func TestAFixedIDIsAdvisedOnlyWhenDeadSentinelsPileUp(t *testing.T) {
+	for name, test := range map[string]struct {
+		listed, up, down, unreachable int
+		advised                       bool
+	}{
+		"one of three was replaced":                {listed: 3, up: 3, down: 1, advised: true},
+		"one of five was replaced":                 {listed: 5, up: 5, down: 1, advised: true},
+		"two were replaced behind one address":     {listed: 1, up: 3, down: 2, advised: true},
+		"the dead outnumber the living":            {listed: 3, up: 3, down: 4, advised: true},
+		"one of three is down":                     {listed: 3, up: 2, down: 1},
+		"one of three is down, and one is listed":  {listed: 1, up: 2, down: 1},
+		"one of three is down, and two are listed": {listed: 2, up: 2, down: 1},
+		"one of five is down, and three listed":    {listed: 3, up: 4, down: 1},
+		"two of three are down, and one is listed": {listed: 1, up: 1, down: 2},
+		"two of five listed ones are down":         {listed: 5, up: 3, down: 2},
+		"two unlisted ones are behind NAT":         {listed: 3, up: 3, unreachable: 2},
+	} {
+		r := healthy(node.BySentinels)
+		r.Entries, r.Listed, r.Witnesses = r.Entries[:witness], test.listed, test.up+test.down+test.unreachable
+		r.Entries = slices.Concat(r.Entries,
+			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Vote: "m"}}, test.up),
+			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Err: io.EOF, Flagged: true}}, test.down),
+			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Err: io.EOF}}, test.unreachable))
+		_, findings, _ := admin.JudgeRoster(r, true)
+		require.Len(t, findings, 1, name)
+		assert.Contains(t, findings[0].Fix, "SENTINEL RESET", name)
+		assert.Equal(t, test.advised, strings.Contains(findings[0].Fix, "sentinel myid"), name)
 	}
 }
 

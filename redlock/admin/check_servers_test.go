@@ -119,6 +119,34 @@ func TestCheckSeesAWholeSentinelGroup(t *testing.T) {
 	assert.Contains(t, s.Verdict.Advice, "start each Sentinel")
 }
 
+func TestCheckAdvisesAFixedIDOnceASentinelReturnsWithANewOne(t *testing.T) {
+	t.Parallel()
+	lab := servers.For(t)
+	g, err := lab.Group("locks", 1, 3)
+	require.NoError(t, err)
+	at := servers.Addrs(g.Sentinels)
+	url := "redis+sentinel://" + strings.Join(at, ",") + "/locks"
+	await := func(agreement string) (s sight) {
+		require.NoError(t, servers.Await(agreement, func() (bool, error) {
+			s = look(t, url, redlock.WithFailoverGuard(time.Minute))
+			return strings.Contains(s.seen["witness"], ": down") && strings.Contains(s.seen["witness"], agreement), nil
+		}))
+		return s
+	}
+
+	require.NoError(t, g.Sentinels[2].Kill())
+	s := await("2 of 3 Sentinels agree")
+	assert.Contains(t, s.Verdict.Advice, "SENTINEL RESET")
+	assert.NotContains(t, fmt.Sprint(*s.Report), "sentinel myid", "the Sentinel is merely down")
+
+	successor, err := lab.Sentinel("locks", g.Master.Addr(), 2)
+	require.NoError(t, err)
+	url = strings.Replace(url, at[2], successor.Addr(), 1)
+	s = await("3 of 4 Sentinels agree")
+	assert.Contains(t, s.Verdict.Advice, "SENTINEL RESET")
+	assert.Contains(t, s.Verdict.Advice, "sentinel myid")
+}
+
 func TestCheckSeesTheReplicaOfAPlainMaster(t *testing.T) {
 	t.Parallel()
 	g, err := servers.For(t).Group("", 1, 0)
