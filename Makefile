@@ -126,9 +126,11 @@ ACCIDENTS ?= 500
 accidents: check-go ## play ACCIDENTS (500) random histories behind Sentinels and two fifths as many on clusters, and each named accident
 	cd integration && go test ./failover -count=1 -timeout=0 -v -histories $(ACCIDENTS) $(TESTFLAGS)
 
+TABLE ?= both
+
 .PHONY: failover-table
-failover-table: check-go ## print what each accident of a replicated Redis does to this and other lock libraries
-	@cd bench && go run ./failover
+failover-table: check-go ## print what failovers do to this and other lock libraries; TABLE=exclusion or TABLE=availability prints one table
+	@cd bench && go run ./failover -table $(TABLE)
 
 MUTANTFLAGS ?=
 

@@ -1,22 +1,9 @@
-// Command failover prints, as a Markdown table, what each accident of a replicated Redis does to
-// the locks of go-redlock and of other libraries. It starts redis-server processes of its own.
-// docs/guarantees.md sums the table up.
-//
-// Each cell says how many clients held one lock at the same time. An overlap lasts from the second
-// grant until the first holder knows of its loss, or until the round ends, about 18 s after the
-// accident. "Two" shows that it can happen, but "one" does not show that it cannot. A pause is the
-// time in which a new client got no free lock, without the time that Sentinels take to promote the
-// replica.
-//
-// A lock of go-redlock counts as held while it has validity, and one of rueidislock, which has one
-// key for each lock, until its context ends. redsync and redislock use go-redis with go-redlock's
-// default timeout. Their locks are renewed after each third of the TTL, and given up at the first
-// failure.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -40,19 +27,42 @@ const (
 )
 
 func main() {
-	if err := run(); err != nil {
+	table := flag.String("table", "both", "the table to print: exclusion, availability or both")
+	busy := flag.Int("busy", 0, "print only the availability row for `n` busy goroutines")
+	flag.Parse()
+	if err := run(*table, *busy); err != nil {
 		fmt.Fprintln(os.Stderr, "failover:", err)
 		os.Exit(1)
 	}
 }
 
-func run() error {
+func run(table string, busy int) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if _, err := servers.Binary(); err != nil {
 		return err
 	}
 	logging.Disable()
+	if busy > 0 {
+		return printBusyRow(ctx, busy)
+	}
+	switch table {
+	case "exclusion":
+		return printExclusion(ctx)
+	case "availability":
+		return printAvailability(ctx)
+	case "both":
+		err := printExclusion(ctx)
+		if ctx.Err() != nil {
+			return err
+		}
+		fmt.Println()
+		return errors.Join(err, printAvailability(ctx))
+	}
+	return fmt.Errorf("unknown table %q: use exclusion, availability or both", table)
+}
+
+func printExclusion(ctx context.Context) error {
 	named := append(accident.Covered(), accident.StaleName())
 	all := slices.Concat(named, accident.Covered())
 	rows, errs := make([]string, len(all)), make([]error, len(all))

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/bsm/redislock"
@@ -70,6 +72,55 @@ func openRedsync(site accident.Site, ttl time.Duration) (*accident.Client, error
 		return renewed(ctx, began, ttl, orRefused(m.ExtendContext), orRefused(m.UnlockContext)), nil
 	}
 	return &accident.Client{Try: try, Close: func() { _ = client.Close() }}, nil
+}
+
+// openPatientRedsync differs from openRedsync in that go-redis keeps its default timeouts, and a
+// failed renewal is retried.
+func openPatientRedsync(site accident.Site, ttl time.Duration) (*accident.Client, error) {
+	// go-redis reorders the addresses, which other clients share.
+	options := &goredis.UniversalOptions{Addrs: slices.Clone(site.Addrs), Dialer: site.Dial}
+	if site.Setup == accident.Sentinels {
+		options.MasterName = accident.MasterName
+	}
+	client := goredis.NewUniversalClient(options)
+	locker := redsync.New(redsyncgoredis.NewPool(client))
+	try := func(ctx context.Context, name string) (*accident.Hold, error) {
+		m := locker.NewMutex(site.KeyPrefix+name, redsync.WithExpiry(ttl))
+		if err := m.TryLockContext(ctx); err != nil {
+			return nil, err
+		}
+		return renewedUntilDeadline(ctx, m, ttl), nil
+	}
+	return &accident.Client{Try: try, Close: func() { _ = client.Close() }}, nil
+}
+
+// renewedUntilDeadline renews m after each third of the TTL, and gives it up only when it runs out.
+func renewedUntilDeadline(ctx context.Context, m *redsync.Mutex, ttl time.Duration) *accident.Hold {
+	const retryDelay = 250 * time.Millisecond
+	held, lose := context.WithCancel(ctx)
+	expiry, ticker := time.AfterFunc(time.Until(m.Until()), lose), time.NewTicker(ttl/3)
+	var renewer sync.WaitGroup
+	renewer.Go(func() {
+		defer expiry.Stop()
+		defer ticker.Stop()
+		for next := ticker.C; ; {
+			select {
+			case <-held.Done():
+				return
+			case <-next:
+			}
+			if ok, _ := m.ExtendContext(held); ok {
+				expiry.Reset(time.Until(m.Until()))
+				next = ticker.C
+			} else {
+				next = time.After(retryDelay)
+			}
+		}
+	})
+	return &accident.Hold{
+		Held:    func() bool { return held.Err() == nil },
+		Release: func() { lose(); renewer.Wait(); _, _ = m.UnlockContext(ctx) },
+	}
 }
 
 func openRedislock(site accident.Site, ttl time.Duration) (*accident.Client, error) {
