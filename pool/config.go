@@ -53,7 +53,7 @@ type Config struct {
 	TLS *tls.Config
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
-	// It may take as long as connecting: four timeouts.
+	// It may take as long as connecting: see Timeout.
 	// While a connection is open it is asked every two to four minutes, and a new result is sent with AUTH.
 	Credentials CredentialsFunc
 	// NextCredentials replaces that polling, for a source that announces renewals. It waits until there
@@ -67,8 +67,9 @@ type Config struct {
 	MaxLifetime time.Duration
 
 	// Timeout is how long the node may take to reply to a command, from the start of its call. The time starts again
-	// for a call that is sent again. Connecting may take four times as long,
-	// but no call waits for that longer than its own timeout.
+	// for a call that is sent again. A call waits for a connection only that long, too. After four timeouts
+	// another attempt to connect begins, but up to eight of them go on for 15 seconds, and the first
+	// that succeeds counts. So calls of the functions above may overlap.
 	Timeout time.Duration
 	// RestartGuard keeps the node from granting locks for so long, and a quarter longer, after
 	// it restarted, or after another server took over its address. The quarter makes up for

@@ -17,6 +17,16 @@
 // Programs need the errors, [Stat], [Change], and the types of functions that package redlock takes. The rest is for that
 // package, and may change.
 //
+// # Slow is not failed
+//
+// A timeout decides who stops waiting. Work that is only slow goes on, for 15 seconds or four timeouts,
+// whichever is longer, and counts when it arrives: a lookup, a dial, a call for credentials, a check of
+// the address. It may also hang, so a new attempt begins beside it every four timeouts. Only [Pool.Ask]
+// and the test of a silent connection give up sooner, since somebody waits for their verdict.
+//
+// Under the failover guard, a renewal waits for a proof that is under way until its lock's deadline, and
+// so does the attempt of a caller that can wait. Releases and other calls that need no proof pass them.
+//
 // # Following a failover
 //
 // A pool follows its address to another server, even if the old one keeps the connection open. It

@@ -170,6 +170,8 @@ func WithShared(on bool) LockOption { return config.LockFunc(func(c *config.Lock
 // positive, and 366 days at most. It should be well below the TTL and well above the round trip to the nodes.
 //
 // When a majority hangs, TryAcquire, Renew and Release wait this long, or twice as long if they send a second command.
+// The failover guard's verification of a server counts as one. Work that is only slow goes on after the timeout:
+// a connection is still used when it opens, and a renewal still counts when its reply comes.
 // Acquire and Do try again, for as long as [WithOutageTolerance] says.
 func WithNodeTimeout(d time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.Timeout = d })

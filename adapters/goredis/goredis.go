@@ -22,7 +22,8 @@
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
 // maintenance notifications do not apply to them.
 //
-// A provider of credentials has four node timeouts ([redlock.WithNodeTimeout]). A provider, a
+// A provider of credentials has as long as connecting: 15 s, or four node timeouts if that is longer.
+// A provider, a
 // dialer or a command of the client that ignores its context is left running, and does not hold up
 // Close; see [pool.Config]. Close the Locker before a plain failover client, because that client
 // finds the master.

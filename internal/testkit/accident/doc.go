@@ -19,7 +19,12 @@
 // interface, which macOS lacks. A partition that ends a round outlasts the guard's pause by 2 s,
 // and a new client joins each side.
 //
-// # Clients
+// # Histories
+//
+// A [Rig] steers its servers through a named [Accident]. [PlayHistory] steers nothing: it takes random
+// single steps on the same kind of network, while clients at three places compete for three locks.
+//
+// # Clients of an accident
 //
 // One client holds a lock and renews it. Two rivals try it about five times a second, and pass a
 // second lock around. One has been running all along, and the other starts after the accident. All
