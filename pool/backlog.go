@@ -80,13 +80,15 @@ func (b *backlog) peek() *Call {
 	return nil
 }
 
-func (b *backlog) pop() (c Call, ok bool) {
-	for i := range unproven {
-		if c, ok = b[i].pop(); ok {
-			break
+// pop returns the next call. There must be one.
+func (b *backlog) pop() Call {
+	for i := range acquisitions {
+		if c, ok := b[i].pop(); ok {
+			return c
 		}
 	}
-	return c, ok
+	c, _ := b[acquisitions].pop()
+	return c
 }
 
 func (b *backlog) take() []Call {

@@ -61,7 +61,7 @@ func (p *Pool) followLocked(l *link) {
 		c.Askable = p.config.Moved != nil
 	}
 	p.follower.stop()
-	p.follower.connection, p.follower.cancel = context.WithCancel(p.ctx)
+	p.follower.connection, p.follower.cancel = context.WithCancel(p.ctx) //nolint:fatcontext // It replaces the last one.
 	p.follower.Connect(c, v)
 	p.armFollowerLocked(v.Now)
 }

@@ -115,7 +115,7 @@ func TestAProcessThatLacksCPUDoesNotBlameTheNode(t *testing.T) {
 	defer stop.Store(true)
 	for range 32 {
 		busy.Go(func() {
-			for !stop.Load() {
+			for !stop.Load() { //nolint:revive // The loop is the work.
 			}
 		})
 	}

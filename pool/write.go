@@ -39,8 +39,7 @@ func (p *Pool) sendableLocked(l *link) bool {
 		if permit != follow.Unproven || p.waiting[resends].len()+p.waiting[upkeep].len() == 0 {
 			return permit == follow.Send && p.flight.len() < p.window.room(&p.waiting)
 		}
-		c, _ := p.waiting.pop()
-		p.waiting[unproven].push(c)
+		p.waiting[unproven].push(p.waiting.pop())
 	}
 	return false
 }
@@ -147,7 +146,7 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 				break // another call is next now
 			}
 		}
-		c, _ := p.waiting.pop()
+		c := p.waiting.pop()
 		if p.config.FailoverGuard > 0 && c.Script.Effect != 0 { // The wait for a proof is not the node's time.
 			c.deadline = max(c.deadline, max(l.since, l.resumed)+p.config.Timeout)
 		}

@@ -76,7 +76,9 @@ func playHistory(t *testing.T, setup accident.Setup, seed uint64) accident.Histo
 	random := rand.New(rand.NewPCG(seed, 0))
 	teams := []accident.Team{readmeTeam(), mixedTeam(random)}
 	h, err := accident.PlayHistory(t.Context(), servers.For(t), setup, random, teams...)
-	assert.NoError(t, err)
+	if err != nil {
+		t.Error(err)
+	}
 	for i, tally := range h.Tallies {
 		assert.Zero(t, tally.TwoHolders+tally.StaleFences, "team %q: %+v", teams[i].Name, tally)
 	}

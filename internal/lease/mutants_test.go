@@ -30,7 +30,7 @@ var mutants = []struct{ about, old, new, config string }{
 	{"a node that has lost the keys completes a quorum", "n.Had = n.Had || r.Result == Done", "", "one-break"},
 	{"a copy confirms the round that it comes from", " && n.Copied < missed", "", "one-break"},
 	{"a node is refilled while a command is late", "n.Keys != Free && n.Keys != Maybe", "n.Keys == Sent", "one-lost-renew"},
-	{"a node is refilled while a refill is under way", "(n.Keys == Free || n.Keys == Maybe)", "n.Keys != Late", "one-lost-deep"},
+	{"a node is refilled while a refill is under way", "n.Keys != Free && n.Keys != Maybe", "n.Keys == Late", "one-lost-deep"},
 	{"a refill counts as a renewal with the full TTL", "until := c.At + c.TTL - l.Drift", "until := c.At + c.TTL - l.Drift\n\tif c.Op == Refill {\n\t\tuntil = c.At + l.TTL - l.Drift\n\t}", "one-waits"},
 	{"a refill has the full TTL", "TTL: l.Deadline() + l.Drift - now", "TTL: l.TTL", "one-break"},
 	{"what was missing before the late command is refilled after it", "n.Keys, n.Missed = Maybe, 0 //", "n.Keys = Maybe //", "one-lost-renew"},

@@ -72,7 +72,7 @@ func (q *Queue) take() []line {
 	defer q.mu.Unlock()
 	lines := q.lines
 	if q.dropped > 0 {
-		r := slog.NewRecord(time.Now(), slog.LevelError, "log lines were dropped, because the logger is too slow", 0)
+		r := slog.NewRecord(time.Now(), slog.LevelError, "log lines were dropped, because the logger is too slow", 0) //nolint:forbidigo // A log shows the wall time.
 		r.AddAttrs(slog.Int("lines", q.dropped))
 		lines = append(lines, line{q.to, r})
 	}

@@ -79,7 +79,7 @@ func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
 	for ctx.Err() == nil {
 		ask, over := election.Next(slow)
 		for _, endpoint := range ask {
-			asked = append(asked, n.askLocked(endpoint, ballots, ctx.Done())) //nolint:contextcheck // Connections outlive the election.
+			asked = append(asked, n.askLocked(endpoint, ballots, ctx.Done()))
 		}
 		left := began + longestPatience(asked) - n.clock.Elapsed()
 		if over || left <= 0 {

@@ -110,7 +110,7 @@ func (g *group) poll(ctx context.Context) (topology.Master, error) {
 		now := g.clock.Elapsed()
 		step := poll.Next(now)
 		for _, endpoint := range step.Ask {
-			asked = append(asked, g.askLocked(poll, endpoint, answered)) //nolint:contextcheck // connections outlive the poll
+			asked = append(asked, g.askLocked(poll, endpoint, answered))
 		}
 		end := began + longestPatience(asked)
 		if step.Done || now >= end {

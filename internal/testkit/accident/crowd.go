@@ -47,7 +47,8 @@ func startCrowd(ctx context.Context, w *world, log *logbook, teams []Team) *crow
 			site, restart := w.site(place), make(chan struct{}, 1)
 			w.restarts[place] = append(w.restarts[place], restart)
 			c.clients.Go(func() {
-				for ctx.Err() == nil && c.run(ctx, team, site, place, restart) {
+				for opened := true; opened && ctx.Err() == nil; {
+					opened = c.run(ctx, team, site, place, restart)
 				}
 			})
 		}

@@ -77,7 +77,7 @@ type slowness struct {
 }
 
 // playSlowness multiplies all delays by scale.
-func playSlowness(seed uint64, scale time.Duration) *record {
+func playSlowness(seed uint64, scale int) *record {
 	r := rand.New(rand.NewPCG(seed, 0))
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &slowness{record: newRecord(seed), cluster: sim.NewCluster(pick(r, []int{1, 1, 1, 3}), seed), ctx: ctx}
@@ -123,12 +123,12 @@ func playSlowness(seed uint64, scale time.Duration) *record {
 }
 
 // slowDown chooses what is slow, so that a new connection takes about a quarter of the TTL at most.
-func (h *slowness) slowDown(r *rand.Rand, scale time.Duration) {
+func (h *slowness) slowDown(r *rand.Rand, scale int) {
 	kinds := []string{"dial", "credentials", "late process"}
 	if h.runID != "" {
 		kinds = append(kinds, "witnesses", "witnesses")
 	}
-	what, share := pick(r, kinds), scale*between(r, slowTTL/20, slowTTL/4)
+	what, share := pick(r, kinds), time.Duration(scale)*between(r, slowTTL/20, slowTTL/4)
 	h.log("node", "slow: %s, %v", what, share)
 	h.count(what)
 	switch what {
