@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
@@ -68,7 +69,8 @@ func (p *Pool) mayWaitLocked(c *Call) bool {
 	case !patient, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
 		return false
 	case p.link != nil:
-		return p.follower.Proving(c.follow())
+		hasItsProof := c.expired && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
+		return hasItsProof || p.follower.Proving(c.follow())
 	}
 	// A new connection is a proof too, except in a cluster, where the call may be needed elsewhere.
 	cluster, _ := p.Cluster()

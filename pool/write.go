@@ -81,11 +81,11 @@ func (l *link) hash(c *Call) any {
 // write sends the calls that wait, until there are none or the window is full.
 //
 // With yield, it first lets others run. Under load most of them have a call for this node, and one
-// system call sends them all.
+// system call sends them all. A process that lacks CPU cannot afford that wait.
 func (p *Pool) write(l *link, yield bool) {
 	defer p.wg.Done()
 	for ; ; yield = true {
-		if yield {
+		if yield && !p.starved() {
 			runtime.Gosched()
 		}
 		p.mu.Lock()

@@ -206,7 +206,8 @@ func (l *Locker) isClosed() bool { return l.ops.Closing.Err() != nil }
 // The work under a lock may need a moment to stop, so Close does not delete the keys itself. It waits until every
 // [Locker.Do] has released its lock, and all releases and failed attempts are cleaned up. It gives up
 // when no node has made progress for two node timeouts.
-// Keys that are left then end with their TTL. Close is idempotent. [Locker.Shutdown] gives the work more time.
+// Keys that are left then end with their TTL. It also waits for the logger to write the lines that are
+// queued, however long that blocks. Close is idempotent. [Locker.Shutdown] gives the work more time.
 func (l *Locker) Close() error {
 	if !l.ops.Close() {
 		<-l.closed // not a sync.Once: waiting for one stops the clock of testing/synctest

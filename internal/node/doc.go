@@ -30,6 +30,7 @@
 // host name. If they are IP addresses and the old cluster still answers, the node stays, although
 // new processes go to the other cluster.
 //
+// The first command goes to the first listed address, and waits for a node timeout if that member hangs.
 // A node that sent nothing while its master hung loses one command to the timeout before it looks
 // for the successor. A redigo pool can dial one server only, so it follows no redirects.
 //

@@ -99,12 +99,14 @@ func playSlowness(seed uint64, scale int) *record {
 	h.slowDown(r, scale)
 
 	var newcomer sync.WaitGroup
-	if h.dial.get()+h.credentials.get() > 0 {
+	// A lock that was slow to acquire has no time left for a reset before its first renewal.
+	reset := r.IntN(3) == 0 && h.round.get() == 0
+	if h.dial.get()+h.credentials.get() > 0 && !reset {
 		newcomer.Go(h.runNewcomer)
 	}
 	time.Sleep(between(r, 0, 3*slowTTL))
 	h.release(locks[0])
-	if r.IntN(3) == 0 && h.round.get() == 0 {
+	if reset {
 		h.log("node", "the connections are reset")
 		h.cluster.Node(0).Cut()
 	}
