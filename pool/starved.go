@@ -16,11 +16,27 @@ const minLag = 100 * time.Millisecond
 func (p *Pool) yield() {
 	began := p.config.Clock.Elapsed()
 	runtime.Gosched()
-	p.lag.Store(int64(p.config.Clock.Elapsed() - began))
+	p.lag.Store(max(int64(p.config.Clock.Elapsed()-began), p.lag.Load()/2)) // One lucky turn says little.
 }
 
-// starved reports whether the last yield took so long that a timeout says little about the node.
+// starved reports whether recent yields took so long that a timeout says little about the node.
 func (p *Pool) starved() bool { return time.Duration(p.lag.Load()) > max(p.config.Timeout/2, minLag) }
+
+// awaitCompany lets other goroutines run, so that their calls share a system call. A starved process
+// cannot afford that wait.
+func (p *Pool) awaitCompany() {
+	if !p.starved() {
+		runtime.Gosched()
+	}
+}
+
+// withoutLag returns how much of a round trip is the node's, rather than the reader's wait for a processor.
+func (p *Pool) withoutLag(took time.Duration) time.Duration {
+	if p.starved() {
+		return max(took-time.Duration(p.lag.Load()), 0)
+	}
+	return took
+}
 
 // unlessStarved returns a timeout, or the reason for it if that is in this process.
 func (p *Pool) unlessStarved(timeout error) error {

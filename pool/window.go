@@ -119,7 +119,7 @@ func (p *Pool) timeReplyLocked(l *link, c *Call) {
 		now := p.config.Clock.Elapsed()
 		w.observe(now-c.sent, p.config.Timeout)
 		if l.replies == w.sample {
-			w.measured(now, now-c.sent, p.config.Timeout)
+			w.measured(now, p.withoutLag(now-c.sent), p.config.Timeout)
 		}
 	}
 	if c.late {

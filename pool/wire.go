@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"strconv"
 	"time"
 )
@@ -24,6 +23,8 @@ type wire struct {
 	out     *bufio.Writer // after gather; used by the writer only
 	ahead   readAhead     // used by the reader only
 	taken   int           // how many of framing.replies were received; used by the reader only
+
+	beforeRead func() // may be nil; used by the reader only
 }
 
 func (w *wire) Write(p []byte) (int, error) {
@@ -65,8 +66,9 @@ func (w *wire) Read(p []byte) (int, error) {
 	if w.ahead.err != nil {
 		return 0, w.ahead.err
 	}
-	// First let those run who have their replies: they write, and one system call reads several answers.
-	runtime.Gosched()
+	if w.beforeRead != nil {
+		w.beforeRead()
+	}
 	return w.readChecked(p)
 }
 

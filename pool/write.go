@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"net"
-	"runtime"
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -81,12 +80,12 @@ func (l *link) hash(c *Call) any {
 // write sends the calls that wait, until there are none or the window is full.
 //
 // With yield, it first lets others run. Under load most of them have a call for this node, and one
-// system call sends them all. A process that lacks CPU cannot afford that wait.
+// system call sends them all.
 func (p *Pool) write(l *link, yield bool) {
 	defer p.wg.Done()
 	for ; ; yield = true {
-		if yield && !p.starved() {
-			runtime.Gosched()
+		if yield {
+			p.awaitCompany()
 		}
 		p.mu.Lock()
 		if !p.moreLocked(l) {
