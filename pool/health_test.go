@@ -81,9 +81,9 @@ func TestASickNodeIsProbedLessAndLessOften(t *testing.T) {
 func TestADialThatHangsCostsACallItsTimeoutAndNoMore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		dials := 0
+		var dials atomic.Int32
 		r := newRig(t, "fake:6379", withDialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
-			dials++
+			dials.Add(1)
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}))
@@ -103,7 +103,7 @@ func TestADialThatHangsCostsACallItsTimeoutAndNoMore(t *testing.T) {
 		require.ErrorIs(t, result.Err, pool.ErrTimeout)
 		require.NotErrorIs(t, result.Err, context.DeadlineExceeded)
 		require.NoError(t, r.Close())
-		assert.GreaterOrEqual(t, dials, 2)
+		assert.GreaterOrEqual(t, dials.Load(), int32(2))
 	})
 }
 
