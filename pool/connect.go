@@ -94,8 +94,10 @@ func (p *Pool) limitAttempt(ctx context.Context) (_ context.Context, done func()
 func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, error), news <-chan struct{}, failed func(error)) (*link, error) {
 	group := hedge.New(ctx, (*link).cut)
 	defer group.Close()
-	group.Interrupt = news
 	for {
+		if group.Interrupt = news; p.attempts.running.Load() > 2*maxSlowAttempts {
+			group.Interrupt = nil // A flood of announcements must not become one of connections.
+		}
 		began, slow := p.config.Clock.Elapsed(), connectTimeouts*p.config.Timeout
 		group.Start(func(ctx context.Context) (*link, error) {
 			ctx, done := p.limitAttempt(ctx)

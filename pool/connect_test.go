@@ -87,6 +87,20 @@ func TestAnAnnouncementOvertakesADialThatHangs(t *testing.T) {
 	})
 }
 
+func TestAFloodOfAnnouncementsOpensFewConnections(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{opened: func(int, net.Conn) bool { return false }})
+		r := f.rig(t)
+		r.send(newBox(), renew())
+		for range 1000 {
+			time.Sleep(time.Millisecond)
+			r.Recheck()
+		}
+		require.Less(t, f.mostOpen(), 3*pool.MaxSlowAttempts)
+	})
+}
+
 func TestASlowLookupShowsThatTheAddressHasMoved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
