@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -71,35 +72,39 @@ func TestNothingIsLoggedAfterClose(t *testing.T) {
 	})
 }
 
-// blockedLog is a standard error that nobody reads until drained is closed.
+// blockedLog is the handler of a standard error that nobody reads until drained is closed. The handlers
+// of package slog would wait for a mutex meanwhile, which stops the virtual clock.
 type blockedLog struct {
+	slog.Handler
 	drained chan struct{}
-	text    bytes.Buffer
 }
 
-func (l *blockedLog) Write(line []byte) (int, error) {
+func (l blockedLog) Handle(ctx context.Context, r slog.Record) error {
 	<-l.drained
-	return l.text.Write(line)
+	return l.Handler.Handle(ctx, r)
 }
 
 func TestALoggerThatBlocksCostsNoLockAndDropsNoLineSilently(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		const losses = logqueue.Size + 10
-		log := &blockedLog{drained: make(chan struct{})}
+		var text bytes.Buffer
+		log := blockedLog{slog.NewTextHandler(&text, nil), make(chan struct{})}
 		c := newCluster(t, 1)
-		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
-		kept := acquired(t, l, job, redlock.WithAutoRenew(true))
-		for i := range losses {
-			<-acquired(t, l, strconv.Itoa(i), redlock.WithTTL(20*time.Millisecond)).Done()
-			synctest.Wait()
-		}
+		l := newLocker(t, c, redlock.WithLogger(slog.New(log)))
+		kept, deleted := acquired(t, l, job, redlock.WithAutoRenew(true)), acquired(t, l, "deleted")
+		c.Node(0).Delete("deleted")
+		<-deleted.Done() // The goroutine that reads the replies finds this out.
 		time.Sleep(2 * redlock.DefaultTTL)
 		require.NoError(t, kept.Err())
 
+		for i := range losses - 1 {
+			<-acquired(t, l, strconv.Itoa(i), redlock.WithTTL(20*time.Millisecond)).Done()
+			synctest.Wait()
+		}
 		close(log.drained)
 		require.NoError(t, l.Close())
-		written := strings.Count(log.text.String(), "lock lost")
+		written := strings.Count(text.String(), "lock lost")
 		require.Less(t, written, losses)
-		require.Contains(t, log.text.String(), `the logger is too slow" lines=`+strconv.Itoa(losses-written))
+		require.Contains(t, text.String(), `the logger is too slow" lines=`+strconv.Itoa(losses-written))
 	})
 }
