@@ -47,8 +47,8 @@ func (q *queue) take() []Call {
 	return calls
 }
 
-// backlog holds the calls that are to be sent. The first queue that is not empty has the next,
-// except that of the unproven calls.
+// backlog holds the calls that are to be sent. The first of its first three queues that is not empty
+// has the next.
 type backlog [4]queue
 
 const (

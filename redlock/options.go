@@ -206,6 +206,8 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // ErrNoQuorum with [QuorumError.Pause]. [Locker.DoOnce] waits the pause out.
 //
 // While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
+// So the TTL should be at least four times as long as connecting takes. While no connection can be
+// made, as in a DNS outage or with an expired password, nothing is granted or renewed.
 // The key of a crashed holder lasts about four seconds longer than its TTL.
 // The guard keeps the key "redlock:guard:" plus the key prefix, and with Sentinels or a cluster a second
 // one that begins with "redlock:called:" plus the key prefix. It does not cover eviction. Where it cannot

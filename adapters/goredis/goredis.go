@@ -23,10 +23,9 @@
 // maintenance notifications do not apply to them.
 //
 // A provider of credentials has as long as connecting: 15 s, or four node timeouts if that is longer.
-// A provider, a
-// dialer or a command of the client that ignores its context is left running, and does not hold up
-// Close; see [pool.Config]. Close the Locker before a plain failover client, because that client
-// finds the master.
+// A provider, a dialer or a command of the client that ignores its context is left running, and does
+// not hold up Close; see [pool.Config]. Close the Locker before a plain failover client, because that
+// client finds the master.
 //
 // A StreamingCredentialsProvider keeps one subscription for each node, also after Close. The
 // credentials that it renews are sent on the open connections. If it has the method
