@@ -21,7 +21,7 @@ import (
 
 var (
 	histories = flag.Int("histories", 10, "how many random histories are played behind Sentinels; two fifths as many are played on clusters")
-	atOnce    = flag.Int("at-once", 24, "how many histories are played at once")
+	atOnce    = flag.Int("at-once", 32, "how many histories are played at once")
 	showSteps = flag.Bool("steps", false, "logs the steps of every history, and not only of one that fails")
 )
 

@@ -21,12 +21,12 @@ const (
 // tries bounds how often a server is started anew because somebody else took its port in between.
 const tries = 5
 
-// reserved holds a UDP socket for each port, until this process ends. A stopped server's port looks free, so this is
+// reserved holds a UDP socket for each port, until it is released or this process ends. A stopped server's port looks free, so this is
 // how test processes that run side by side keep off each other's ports. The servers use TCP alone.
-var reserved struct {
+var reserved = struct {
 	sync.Mutex
-	sockets []net.PacketConn
-}
+	sockets map[string]net.PacketConn // by address
+}{sockets: map[string]net.PacketConn{}}
 
 // Reserve finds a port that nobody listens on. A process that is not a test of ours can still take it before the
 // server does: the caller has to be ready for that.
@@ -52,8 +52,19 @@ func reserve(host string, port int) error {
 	}
 	reserved.Lock()
 	defer reserved.Unlock()
-	reserved.sockets = append(reserved.sockets, socket)
+	reserved.sockets[addr] = socket
 	return l.Close()
+}
+
+// Release gives up the port of a "host:port" to which no server will come back. A process that starts
+// thousands of servers would run out of ports otherwise.
+func Release(addr string) {
+	reserved.Lock()
+	defer reserved.Unlock()
+	if socket := reserved.sockets[addr]; socket != nil {
+		_ = socket.Close() // It has carried no data.
+		delete(reserved.sockets, addr)
+	}
 }
 
 // ErrTaken is what the function given to [On] returns when the port was taken in between.

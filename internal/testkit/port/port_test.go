@@ -1,6 +1,7 @@
 package port
 
 import (
+	"net"
 	"os"
 	"os/exec"
 	"strconv"
@@ -25,4 +26,17 @@ func TestAStoppedServersPortIsKeptFromOtherTestProcesses(t *testing.T) {
 	other.Env = append(os.Environ(), portToTake+"="+strconv.Itoa(port))
 	out, err := other.CombinedOutput()
 	require.NoError(t, err, "%s", out)
+}
+
+func TestAReleasedPortIsNoLongerHeld(t *testing.T) {
+	number, err := Reserve("127.0.0.1")
+	require.NoError(t, err)
+	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(number))
+	_, err = net.ListenPacket("udp", addr)
+	require.Error(t, err)
+
+	Release(addr)
+	socket, err := net.ListenPacket("udp", addr)
+	require.NoError(t, err)
+	require.NoError(t, socket.Close())
 }

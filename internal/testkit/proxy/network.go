@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/port"
 )
 
 // ErrNoAliases means that the loopback interface has only one address, as on macOS.
@@ -103,10 +105,15 @@ func (n *Network) Heal() {
 	}
 }
 
-// Close ends all connections and goroutines.
+// Close ends all connections and goroutines, and releases the ports.
 func (n *Network) Close() (err error) {
-	for _, s := range n.listPorts() {
+	n.mu.Lock()
+	ports := n.ports
+	n.ports = nil
+	n.mu.Unlock()
+	for _, s := range ports {
 		err = errors.Join(err, s.front.Close())
+		port.Release(s.front.Addr())
 	}
 	return err
 }

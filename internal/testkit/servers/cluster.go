@@ -100,6 +100,9 @@ func (c *Cluster) startMember() (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.lab.mu.Lock()
+	c.lab.buses = append(c.lab.buses, net.JoinHostPort(host, strconv.Itoa(bus)))
+	c.lab.mu.Unlock()
 	s := new(Server)
 	if err := c.lab.join(s); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/testkit/port"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
@@ -40,6 +41,7 @@ func Binary() (string, error) {
 type Lab struct {
 	mu      sync.Mutex
 	servers []*Server
+	buses   []string       // the addresses of the cluster members' buses
 	network *proxy.Network // nil unless Network was called
 }
 
@@ -75,13 +77,18 @@ var recentBinary = sync.OnceValue(func() error {
 	return err
 })
 
-// Close kills the servers and removes their files.
+// Close kills the servers, removes their files and releases their ports.
 func (l *Lab) Close() (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.servers {
 		err = errors.Join(err, s.Kill(), os.RemoveAll(s.dir))
+		port.Release(s.directAddr())
 	}
+	for _, addr := range l.buses {
+		port.Release(addr)
+	}
+	l.servers, l.buses = nil, nil
 	if l.network != nil {
 		err = errors.Join(err, l.network.Close())
 	}
