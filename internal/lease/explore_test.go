@@ -1090,7 +1090,7 @@ var configs = []config{
 }
 
 // most bounds the memory for the states of one configuration.
-const most = 10_000_000
+const most = 20_000_000
 
 var everything = flag.Bool("everything", false, "explore the large configurations, too")
 
