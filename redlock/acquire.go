@@ -66,7 +66,7 @@ func (k *Lock) settleAttemptLocked() chan struct{} {
 // ask sends the first command of a lock. It returns when the outcome is certain, or when it
 // would come too late: the TTL may be shorter than the node timeout.
 func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
-	done, useful := make(chan struct{}), k.lease.TTL-k.lease.Drift-k.config.MinValidity
+	done, useful := make(chan struct{}), max(k.lease.TTL-k.lease.Drift, k.lease.Floor.Valid)-k.config.MinValidity
 	k.step(func(now time.Duration) {
 		k.attempt = k.newRequest(op, now)
 		k.attempt.done, k.attempt.waitsUntil = done, now+min(useful, k.tolerates)

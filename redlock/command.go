@@ -58,6 +58,7 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 		r = k.releaseRequestLocked(now, c)
 	}
 	r.command = c
+	c.TTL = k.lease.KeysTTL(c)
 	if k.config.Shared {
 		r.script, r.read = k.readerScript(c)
 	} else {
@@ -180,5 +181,5 @@ func (k *Lock) counters(least uint64) scripts.Fencing {
 	if !k.config.Fencing {
 		return scripts.Fencing{}
 	}
-	return scripts.Fencing{Least: int64(max(least, 1)), TTL: max(counterTTL, 2*k.lease.TTL)}
+	return scripts.Fencing{Least: int64(max(least, 1)), TTL: max(counterTTL, 2*k.lease.LongestTTL())}
 }

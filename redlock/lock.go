@@ -83,6 +83,9 @@ func (l *Locker) newLock(t *target, token string) *Lock {
 			NoRefill: t.config.Compat.NoRefill, Shared: t.config.Shared,
 		},
 	}
+	if t.config.Once {
+		k.lease.Floor = jobFloor(t.config)
+	}
 	for i, n := range l.nodes {
 		k.routes[i] = n.Route(t.keys[0])
 	}

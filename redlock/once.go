@@ -3,30 +3,35 @@ package redlock
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/config"
-	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/job"
+	"github.com/redquorum/go-redlock/internal/lease"
 )
 
 // DoOnce runs a scheduled job on one replica. Of all callers that come within window of the first,
-// or while the job runs, one calls fn as [Locker.Do] does, and gets true and the error of Do. The
-// others return false and no error, once a quorum of nodes has shown them that caller's lock.
+// or while the job holds its lock, one calls fn as [Locker.Do] does, and gets true and the error of Do.
+// The others return false and no error, once a quorum of nodes has shown them that caller's lock.
 // A caller that can neither get the lock nor see it returns false and an error, usually ErrNoQuorum.
 // So an outage never looks like a skip.
 //
 // Choose a window that is longer than the starts of the replicas differ, and at least a second. The
 // lock is kept for the window plus the wait, and for one wait after fn has returned: the next run
-// must be due later than that. The wait is for split votes and outages. It is a tenth of the
-// window, from 1 to 5 s, unless opts has [WithMaxWait]. The pause of a guard does not count against
-// it. A guard must be at least as long as the window plus the wait, or DoOnce returns ErrConfig.
+// must be due later than that. A skip for a run that began about a window earlier is logged as a
+// warning ([WithLogger]). The wait is for split votes and outages. It is a tenth of the window, from
+// 1 to 5 s, unless opts has [WithMaxWait]. The pause of a guard does not count against it. A guard must
+// be at least as long as the window plus the wait, or DoOnce returns ErrConfig.
 //
-// A job that fails, or whose process crashes, is not repeated within the window: the TTL is raised
-// to the window plus the wait. A job that hangs keeps all later runs out, unless opts has
-// [WithMaxHold]. The job can run twice if the nodes lose its lock within the window. Nobody reports
-// the run that a crash has cost. A run is also missed if the nodes grant the lock to a caller that
-// then loses its connection; that caller returns an error.
+// A job that fails, loses its lock or crashes is not repeated within the window. After a crash, the
+// lock is kept until the window and the wait are over, or for the TTL and the wait if that is later.
+// A job that hangs keeps all later runs out, unless opts has [WithMaxHold]. The job can run twice if
+// the nodes lose its lock within the window. Nobody reports the run that a crash has cost. A run is
+// also missed if the nodes grant the lock to a caller that then loses its connection, or is stopped
+// for longer than the wait; that caller returns an error.
 //
 // Use the name for nothing else, since every holder counts as a run of the job. [WithMinHold] and
 // [WithShared] are refused, and [WithOutageTolerance] has no effect.
@@ -45,87 +50,163 @@ func (l *Locker) DoOnce(
 	return ran, err
 }
 
-// candidate is the [seeker] of the lock of a job that runs once. It joins no queue, because it never
-// wants the lock after another holder. A refusal alone does not show that there is one: all
-// candidates may have split the votes. So a candidate gives up with ErrTaken only when it has seen
-// one token on a quorum, and takes anything else for an outage, during which it retries.
-//
-// An attempt that got no reply can leave such a token without a runner, even much later. Two
-// candidates could then each take the token of the other for a run. So one that has made such an
-// attempt skips the job only for a token that stays for a whole wait. By then the owner of that
-// token has run the job or reported an error, and cannot have seen ours.
-type candidate struct {
-	search
-	doubtful []string // the tokens of its failed attempts that a quorum may have, or get later
-
-	rival      string        // the latest token of another caller that a look has found on a quorum
-	rivalSince time.Duration // when a look first found it
+// jobFloor returns for how long the keys of a run last.
+func jobFloor(c *config.Lock) lease.Floor {
+	terms := c.Job()
+	return lease.Floor{Keys: terms.Hold(), Valid: terms.Validity(clock.Drift(terms.Hold(), c.DriftFactor)), Margin: terms.Wait}
 }
 
-func (l *Locker) newCandidate(t *target) *candidate {
-	c := &candidate{search: search{target: t, locker: l}}
-	c.seeker = c
-	return c
+// jobCall carries out the steps that a [job.Call] decides on.
+type jobCall struct {
+	*target
+	locker *Locker
+	rules  *job.Call
+
+	won     *Lock     // the lock, until the rules have accepted it
+	last    *miss     // of the last attempt that tells something
+	seen    *sighting // by the last look
+	inDoubt []*Lock   // the failed attempts whose keys may reach a quorum, oldest first
 }
 
-// stand gets the lock, or finds out whether another caller has it.
-func (c *candidate) stand(ctx context.Context) (*Lock, *miss) {
-	k, m := c.seek(ctx)
-	if k != nil || c.sawTaken || c.rival == "" || m.abort != nil {
-		return k, m
+// acquireJob gets the lock of a scheduled job. It fails with ErrTaken only if another caller runs the
+// job, or has run it.
+func (l *Locker) acquireJob(ctx context.Context, t *target) (*Lock, *miss) {
+	s := job.Settings{
+		Terms: t.config.Job(), MaxAttempts: t.config.MaxAttempts, WaitForGuard: t.config.WaitForGuard,
+		Retry: job.Delay{Min: t.config.MinDelay, Max: t.config.MaxDelay}, Random: rand.N[time.Duration],
 	}
-	l := c.locker
-	l.await(ctx, nil, time.After(c.rivalSince+c.config.MaxWait-l.now()))
-	if seen := l.look(ctx, c.keys[0]); seen.onQuorum.Value == c.rival && !c.isOver(ctx) {
-		return nil, l.nothingSent("acquire", c.names).with(seen)
-	}
-	if c.isOver(ctx) {
-		return nil, c.interrupted(ctx, m)
-	}
-	return nil, m
-}
-
-func (c *candidate) try(ctx context.Context) (*Lock, *miss) {
-	k, m := c.locker.attemptWithToken(ctx, c.target)
-	if m == nil {
-		return k, nil
-	}
-	if k != nil && m.mayReachQuorum() {
-		c.doubtful = append(c.doubtful, k.Token())
-	}
-	if errors.Is(m.Ended, context.DeadlineExceeded) {
-		m.Outcome = ErrNoQuorum
-	}
-	if !m.is(ErrTaken) && m.Pause == 0 {
-		return nil, m
-	}
-	seen := c.locker.look(ctx, c.keys[0])
-	switch key := seen.onQuorum; {
-	case !key.Held && m.is(ErrTaken):
-		return nil, m.undecided("some nodes have the key, but too few to tell whether the job runs elsewhere")
-	case !key.Held:
-		return nil, m.with(seen)
-	case key.TTL == scripts.Forever:
-		return nil, m.undecided("a key that never expires has this name; delete it, or use another name")
-	case scripts.IsShared(key.Value):
-		return nil, m.undecided("readers hold this name; use another name for the job")
-	case slices.Contains(c.doubtful, key.Value):
-		return nil, m.undecided("the keys of an attempt that got no reply could not be deleted")
-	case c.doubtful != nil:
-		if key.Value != c.rival {
-			c.rival, c.rivalSince = key.Value, c.locker.now()
+	s.OutageRetry.Min, s.OutageRetry.Max = outageRetryDelay(t.config)
+	c := &jobCall{target: t, locker: l, rules: job.NewCall(s, t.asked), last: l.nothingSent("acquire", t.names)}
+	for step := c.rules.Woke(l.now()); ; {
+		switch {
+		case step.Do == job.Run:
+			return c.won, nil
+		case step.Do == job.Skip:
+			return nil, c.skip()
+		case c.won == nil && (ctx.Err() != nil || l.isClosed()):
+			return nil, c.abandon(ctx)
+		case step.Do == job.Fail:
+			return nil, c.fail(step.Why)
+		case step.Do == job.Try:
+			step = c.try(ctx, step.Until)
+		case step.Do == job.Peek:
+			c.seen = l.look(ctx, t.keys[0])
+			step = c.rules.Looked(l.now(), c.seen.Look, c.doubt())
+		default:
+			c.sleep(ctx, step.Until)
+			step = c.rules.Woke(l.now())
 		}
-		return nil, m.undecided("the nodes did not reply at first, and it is not certain that the job runs elsewhere")
 	}
-	c.sawTaken = true
-	return nil, m.with(seen)
 }
 
-func (c *candidate) isLast(attempt int, _ *miss) bool {
-	return c.sawTaken || c.config.MaxAttempts > 0 && attempt >= c.config.MaxAttempts
+func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
+	l := c.locker
+	c.tolerates = until - l.now()
+	ctx, cancel := context.WithTimeout(ctx, c.tolerates)
+	defer cancel()
+	k, m := l.whenAdmitted(ctx, func(ctx context.Context) (*Lock, *miss) { return l.attemptWithToken(ctx, c.target) })
+	switch {
+	case k == nil && m == nil: // It was never admitted.
+		return c.rules.Woke(l.now())
+	case m == nil:
+		l.pacer.reachedQuorum()
+		c.won = k
+		return c.rules.Won(l.now())
+	case k == nil: // It has got no token.
+		c.last = m
+		return job.Step{Do: job.Fail}
+	}
+	if m.Ended == nil || c.last.Nodes == nil {
+		c.last = m
+	}
+	c.inDoubt = append(c.inDoubt, k)
+	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd, HadFirst: m.Nodes[l.queueNode(c.keys[0])].Vote == VoteGranted}
+	switch {
+	case m.fatal:
+		a.Failure = job.Fatal
+	case m.is(ErrTaken):
+		l.pacer.reachedQuorum()
+		a.Failure = job.Refused
+	case m.Pause > 0:
+		a.Failure = job.Paused
+	}
+	return c.rules.Missed(l.now(), a)
 }
 
-func (*candidate) selfWait(context.Context) *miss   { return nil }
-func (*candidate) begin(context.Context)            {}
-func (*candidate) awaitTurn(context.Context, *miss) {}
-func (*candidate) leave(*Lock)                      {}
+// sleep waits until some time. A caller that has found no quorum also waits for the pacer.
+func (c *jobCall) sleep(ctx context.Context, until time.Duration) {
+	l := c.locker
+	if l.await(ctx, nil, time.After(until-l.now())); !c.last.is(ErrTaken) {
+		ctx, cancel := context.WithTimeout(ctx, c.rules.Deadline()-l.now())
+		defer cancel()
+		l.awaitRetry(ctx)
+	}
+}
+
+// doubt returns when the first failed attempt began whose keys may have been on a quorum, or may get
+// there. It returns 0 if there is none. Replies that came after the attempt count, too.
+func (c *jobCall) doubt() time.Duration {
+	c.inDoubt = slices.DeleteFunc(c.inDoubt, func(k *Lock) bool {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		return k.lease.Size-k.attempt.spared.Len() < lease.Quorum(k.lease.Size)
+	})
+	if len(c.inDoubt) == 0 {
+		return 0
+	}
+	return max(c.inDoubt[0].attempt.began, 1)
+}
+
+// skip returns the miss of a caller that has seen another's run.
+func (c *jobCall) skip() *miss {
+	m := c.last.with(c.seen)
+	if earlier, suspect := c.rules.Overlap(m.TTL, c.locker.now()-c.asked); suspect {
+		c.locker.log.Warn(job.OverlapWarning, "names", c.names, "owner", m.Owner, "earlier", earlier.Round(time.Millisecond), "window", c.rules.Window)
+	}
+	return m
+}
+
+const unseenRun = "another caller may have run the job while this one could not see the nodes"
+
+// undecided says for people why a caller cannot tell whether the job has run elsewhere.
+var undecided = map[job.Reason]string{
+	job.Split:       "some nodes have the key, but too few to tell whether the job runs elsewhere",
+	job.NeverEnds:   "a key that never expires has this name; delete it, or use another name",
+	job.Shared:      "readers hold this name; use another name for the job",
+	job.OwnToken:    "the keys of a failed attempt of this call could not be deleted",
+	job.Unconfirmed: "the nodes did not reply at first, and it is not certain that the job runs elsewhere",
+	job.Unseen:      unseenRun,
+}
+
+// fail returns the miss of a caller that gives up. It is never ErrTaken.
+func (c *jobCall) fail(why job.Reason) *miss {
+	m := c.last
+	if c.won != nil {
+		c.won.discard()
+		m = c.locker.nothingSent("acquire", c.names)
+	}
+	switch {
+	case m.abort != nil:
+		return m
+	case why != job.Unanswered:
+		m = m.undecided(undecided[why])
+	case !m.is(ErrNoQuorum):
+		m = m.asOutage()
+	}
+	if c.locker.now() >= c.rules.Deadline() {
+		return m.endedBy(context.DeadlineExceeded)
+	}
+	return m
+}
+
+// abandon returns the miss of a caller whose context has ended, or whose Locker is closed.
+func (c *jobCall) abandon(ctx context.Context) *miss {
+	m := c.last
+	switch {
+	case m.is(ErrTaken):
+		m = m.undecided(undecided[job.Split])
+	case m.Outcome == nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		m = m.asOutage()
+	}
+	return m.interrupted(ctx)
+}

@@ -3,8 +3,11 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -155,6 +158,55 @@ func TestDoOnceDoesNotRepeatTheJobOfARunnerThatHasCrashed(t *testing.T) {
 	})
 }
 
+// After a crash, the keys last for the rest of the hold, or for the TTL and a wait.
+func TestACrashedRunDoesNotCostTheNext(t *testing.T) {
+	const ttl = 3 * time.Second
+	for crash, free := range map[time.Duration]time.Duration{
+		window - 10*time.Second: window + windowWait,
+		2 * window:              2*window + ttl + windowWait,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, j := newCluster(t, 3), new(cronJob)
+			crashing, next := newLocker(t, c), newLocker(t, c)
+			var running sync.WaitGroup
+			defer running.Wait()
+			running.Go(func() { _, _ = (&cronJob{takes: 3 * window}).once(t, crashing, redlock.WithTTL(ttl)) })
+			began := time.Now()
+			time.Sleep(crash)
+			require.NoError(t, crashing.Close())
+			time.Sleep(time.Until(began.Add(free - ttl/2)))
+			j.requireRuns(t, next, false)
+			time.Sleep(ttl/2 + time.Millisecond)
+			j.requireRuns(t, next, true)
+		})
+	}
+}
+
+func TestARunnerKeepsItsLockThroughAnOutageWithinTheWindow(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		time.AfterFunc(time.Second, c.Node(0).Hang)
+		time.AfterFunc(window/2, c.Node(0).Resume)
+		ran, err := (&cronJob{takes: 2 * window}).once(t, newLocker(t, c))
+		require.NoError(t, err)
+		require.True(t, ran)
+	})
+}
+
+func TestASkipForAnEarlierRunIsLogged(t *testing.T) {
+	for after, warnings := range map[time.Duration]int{window / 2: 0, window: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			l, j := newLocker(t, newCluster(t, 1), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil)))), new(cronJob)
+			j.requireRuns(t, l, true)
+			time.Sleep(after)
+			j.requireRuns(t, l, false)
+			require.NoError(t, l.Close())
+			require.Equal(t, warnings, strings.Count(log.String(), "job skipped for an earlier run"), log.String())
+		})
+	}
+}
+
 func TestDoOnceReportsAnErrorUnlessItHasSeenTheRunner(t *testing.T) {
 	for want, prepare := range map[string]func(*testing.T, *redlocktest.Cluster){
 		"refused":  func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Stop) },
@@ -247,14 +299,16 @@ func TestDoOnceAndAMinimumHoldExcludeEachOther(t *testing.T) {
 	})
 }
 
-func TestAMaximumHoldMayBeShorterThanTheWindow(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		l, j := newLocker(t, newCluster(t, 1)), &cronJob{takes: 2 * time.Second}
-		_, err := j.once(t, l, redlock.WithMaxHold(time.Second))
-		require.ErrorIs(t, err, redlock.ErrLost)
-		time.Sleep(window - j.takes)
-		j.requireRuns(t, l, false)
-	})
+func TestARunnerThatHasLostItsLockKeepsTheWindow(t *testing.T) {
+	for _, takes := range []time.Duration{2 * time.Second, window - time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			l, j := newLocker(t, newCluster(t, 1)), &cronJob{takes: takes}
+			_, err := j.once(t, l, redlock.WithMaxHold(time.Second))
+			require.ErrorIs(t, err, redlock.ErrLost)
+			time.Sleep(window - j.takes)
+			j.requireRuns(t, l, false)
+		})
+	}
 }
 
 func TestDoOnceRefusesWhatCannotWork(t *testing.T) {
@@ -369,6 +423,59 @@ func TestAReplicaThatMayHaveMissedARunDuringAPauseGivesUp(t *testing.T) {
 				err := schedule(t, restartGuarded(t, c), j)
 				requireOutcome(t, err, redlock.ErrNoQuorum)
 				require.ErrorContains(t, err, "may have run the job")
+			})
+		})
+	}
+}
+
+// stopper stops a caller after each of its attempts for as long as stop says.
+type stopper func(redlock.Attempted) time.Duration
+
+func (stop stopper) Observe(_ context.Context, e redlock.Event) {
+	if attempt, ok := e.(redlock.Attempted); ok {
+		time.Sleep(stop(attempt))
+	}
+}
+
+// The other replica runs the job meanwhile, and its hold passes.
+func TestAReplicaThatIsStoppedDuringAPauseDoesNotRepeatTheJob(t *testing.T) {
+	for way, schedule := range scheduled {
+		for _, attempt := range []int{1, 3} {
+			t.Run(fmt.Sprint(way, "/after attempt ", attempt), func(t *testing.T) {
+				synctest.Test(parallel(t), func(t *testing.T) {
+					c, j, made := restarted(t, 1), new(cronJob), 0
+					stopped := guardedLocker(t, c, redlock.WithObserver(stopper(func(redlock.Attempted) time.Duration {
+						if made++; made == attempt {
+							return 2 * guardPause
+						}
+						return 0
+					})))
+					var replicas sync.WaitGroup
+					replicas.Go(func() { assert.NoError(t, schedule(t, guardedLocker(t, c), j)) })
+					requireOutcome(t, schedule(t, stopped, j), redlock.ErrNoQuorum)
+					replicas.Wait()
+					require.EqualValues(t, 1, j.runs.Load())
+				})
+			})
+		}
+	}
+}
+
+func TestAWinThatIsNoticedTooLateIsGivenUp(t *testing.T) {
+	for way, schedule := range scheduled {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c, j := restarted(t, 1), new(cronJob)
+				l := guardedLocker(t, c, redlock.WithObserver(stopper(func(a redlock.Attempted) time.Duration {
+					if a.Err == nil {
+						return 2 * guardedTTL
+					}
+					return 0
+				})))
+				require.ErrorContains(t, schedule(t, l, j), "may have run the job")
+				require.Zero(t, j.runs.Load())
+				synctest.Wait()
+				acquired(t, guardedLocker(t, c), job)
 			})
 		})
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
-	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/job"
 )
 
 // This file is the path of Acquire, for locks, readers and permits alike. It has the maximum wait,
@@ -19,7 +19,7 @@ import (
 const maxCompeting = 128
 
 // A seeker knows what to try, and where to queue. A [contender] seeks a lock, as a writer or a
-// reader, an [applicant] any permit of a semaphore, and a [candidate] the lock of a job that runs once.
+// reader, and an [applicant] any permit of a semaphore.
 type seeker interface {
 	// selfWait returns a miss if the caller would wait for itself.
 	selfWait(context.Context) *miss
@@ -51,20 +51,20 @@ type search struct {
 
 	// sawTaken says that a rival has had the lock during the call. It stays false for permits.
 	sawTaken bool
-	freeAt   time.Duration // when a look has last shown that nobody has the lock, or 0
+	watch    job.Watch // zero until a look during a pause has found the name free
 }
 
 // seek gets the lock, waiting as the options say.
 func (s *search) seek(ctx context.Context) (*Lock, *miss) {
 	for {
-		k, m := s.wait(ctx)
+		k, m := s.unlessRepeat(s.wait(ctx))
 		// With WithWaitForGuard, a wait that a pause has used up starts again after it. A caller
 		// that has seen the lock taken does not wait again, because that holder has run the job.
 		if k != nil || !s.config.WaitForGuard || m.Pause == 0 || s.sawTaken || ctx.Err() != nil {
 			return k, m
 		}
 		if k, m := s.watchPause(ctx, m); k != nil || m != nil {
-			return k, m
+			return s.unlessRepeat(k, m)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 		case m.abort != nil:
 			return nil, m
 		}
-		s.last, s.freeAt = m, max(s.freeAt, m.freeAt)
+		s.last = m
 		// An attempt that has waited beyond its timeout has spent that much of the tolerance.
 		s.line.noteAttempt(m, s.locker.now()-max(m.took-s.locker.config.Node.Timeout, 0))
 		switch {
@@ -124,10 +124,16 @@ func (s *search) compete(ctx context.Context) (*Lock, *miss) {
 	if s.tolerates = s.config.OutageTolerance; s.last != nil && s.last.isOutage() {
 		s.tolerates = s.tolerance()
 	}
+	return l.whenAdmitted(ctx, s.seeker.try)
+}
+
+// whenAdmitted makes an attempt when fewer than maxCompeting are in flight. It returns nothing if ctx
+// ends or the Locker is closed first.
+func (l *Locker) whenAdmitted(ctx context.Context, try func(context.Context) (*Lock, *miss)) (*Lock, *miss) {
 	select {
 	case l.competing <- struct{}{}:
 		defer func() { <-l.competing }() // An adapter's function may panic.
-		return s.seeker.try(ctx)
+		return try(ctx)
 	case <-ctx.Done():
 	case <-l.ops.Closing.Done():
 	}
@@ -168,15 +174,19 @@ func (s *search) stepAside(key localKey) {
 	}
 }
 
-// awaitNodes waits until the caller may retry during an outage, or its tolerance is over. Nodes can
-// be back at any time, so a retry delay above the default does not count: it is about holders.
+// awaitNodes waits until the caller may retry during an outage, or its tolerance is over.
 func (s *search) awaitNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.tolerance())
 	defer cancel()
-	pause := min(s.config.MinDelay, DefaultMinRetryDelay)
-	pause += rand.N(min(s.config.MaxDelay, DefaultMaxRetryDelay) - pause + 1)
-	s.locker.await(ctx, nil, time.After(pause))
+	shortest, longest := outageRetryDelay(s.config)
+	s.locker.await(ctx, nil, time.After(shortest+rand.N(longest-shortest+1)))
 	s.locker.awaitRetry(ctx)
+}
+
+// outageRetryDelay returns the range of the delay between attempts during an outage. Nodes can be
+// back at any time, so a retry delay above the default does not count: it is about holders.
+func outageRetryDelay(c *config.Lock) (shortest, longest time.Duration) {
+	return min(c.MinDelay, DefaultMinRetryDelay), min(c.MaxDelay, DefaultMaxRetryDelay)
 }
 
 // tolerance returns for how much longer the caller puts up with an outage. One that callers ahead of
@@ -193,29 +203,23 @@ func (s *search) awaitPause(ctx context.Context, m *miss) {
 }
 
 // pauseRetry is how often a waiter retries during a pause. Failed nodes may return before it ends.
-// A rival may then run the job, and its minimum hold must not fit between two attempts, even if
-// a few of them fail.
 func (s *search) pauseRetry() time.Duration {
-	if late := s.config.Lateness(); late > 0 {
-		return min(time.Second, max(late/8, DefaultMinRetryDelay))
+	if terms := s.config.Job(); terms.Window > 0 {
+		return terms.PauseRetry()
 	}
 	return time.Second
 }
 
 // watchPause makes single attempts during the pause that a miss has met. It returns nothing if the
 // caller should begin to wait again.
-//
-// Rivals may reach other nodes, or have a shorter pause. So the caller of a scheduled job gives up
-// when it has not seen the lock free for so long that a whole run could have passed it by.
 func (s *search) watchPause(ctx context.Context, pause *miss) (*Lock, *miss) {
 	for l, last := s.locker, pause; ; {
-		s.freeAt = max(s.freeAt, last.freeAt)
 		l.await(ctx, nil, time.After(min(pause.pauseEnd-l.now(), s.pauseRetry())))
-		switch late := s.config.Lateness(); {
+		switch {
 		case s.isOver(ctx):
 			return nil, s.interrupted(ctx, pause)
-		case late > 0 && (s.freeAt == 0 || l.now()-s.freeAt > late):
-			return nil, last.undecided("another caller may have run the job during the pause of the guard")
+		case s.watchesForRuns() && l.now() > s.watch.Until:
+			return nil, last.undecided(unseenRun)
 		case l.now() >= pause.pauseEnd:
 			return nil, nil
 		}
@@ -224,6 +228,33 @@ func (s *search) watchPause(ctx context.Context, pause *miss) (*Lock, *miss) {
 			return k, last
 		}
 	}
+}
+
+// watchesForRuns reports whether the options are those of a job that is scheduled without DoOnce.
+// A rival's pause may be shorter, and its whole minimum hold must not pass unseen during ours.
+func (s *search) watchesForRuns() bool { return s.config.WaitForGuard && s.config.Job().Window > 0 }
+
+// lookForRun looks at the nodes during a pause.
+func (s *search) lookForRun(ctx context.Context) *sighting {
+	seen, window := s.locker.look(ctx, s.keys[0]), s.config.Job().Window
+	switch now := s.locker.now(); {
+	case !seen.IsFree(nil):
+	case s.watch.Until == 0 && now-s.asked < s.config.MinHold:
+		s.watch.Until = seen.Began + window
+	default:
+		s.watch.SawFree(seen.Began, now, window)
+	}
+	return seen
+}
+
+// unlessRepeat passes on the outcome of a wait, but gives up a lock that was won so long after the
+// last look that a minimum hold may lie between.
+func (s *search) unlessRepeat(k *Lock, m *miss) (*Lock, *miss) {
+	if k == nil || s.watch.Until == 0 || s.locker.now()-s.watch.Until <= s.config.MaxWait {
+		return k, m
+	}
+	k.discard()
+	return nil, s.locker.nothingSent("acquire", s.names).undecided(unseenRun)
 }
 
 // gaveUp returns the miss of a caller whose wait has ended. cut is its own attempt, if that was cut
@@ -242,11 +273,7 @@ func (s *search) gaveUp(ctx context.Context, cut *miss) *miss {
 
 // interrupted returns the miss of a wait that ctx or Close has ended, with what the last attempt met.
 func (s *search) interrupted(ctx context.Context, last *miss) *miss {
-	ended := lockctx.Ended(ctx)
-	if ended == nil {
-		return &miss{abort: ErrClosed}
-	}
-	return cmp.Or(last, s.locker.nothingSent("acquire", s.names)).endedBy(ended)
+	return cmp.Or(last, s.locker.nothingSent("acquire", s.names)).interrupted(ctx)
 }
 
 func (s *search) isOver(ctx context.Context) bool { return ctx.Err() != nil || s.locker.isClosed() }

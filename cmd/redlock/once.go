@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/job"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -38,24 +41,38 @@ func (r *runner) onceOptions() []redlock.LockOption {
 	return append(opts, last)
 }
 
-// onceWait returns for how long --once retries.
-func (r *runner) onceWait() time.Duration {
+// onceTerms returns the window of --once, and for how long it retries.
+func (r *runner) onceTerms() job.Terms {
 	var derived config.Lock
 	for _, o := range r.onceOptions() {
 		derived.Apply(o)
 	}
-	return derived.MaxWait
+	return derived.Job()
 }
 
 // skipStatus returns the status of a run with --once that has not got the lock. Only a skip may
 // pass for a success.
 func (r *runner) skipStatus(err error) int {
+	var skip *redlock.QuorumError
 	switch {
-	case !errors.Is(err, redlock.ErrTaken):
+	case !errors.Is(err, redlock.ErrTaken) || !errors.As(err, &skip):
 		return exitNoQuorum
 	case r.IsSet("conflict-exit-code"):
 		return r.Int("conflict-exit-code")
 	}
 	r.log.Info("skipped", "names", r.names, "reason", err)
+	if stderr := r.Root().ErrWriter; isTerminal(stderr) && !r.Bool(flagJSON) {
+		_, _ = fmt.Fprintln(stderr, "redlock: "+harmless(describeSkip(skip))) // Nothing depends on it.
+	}
+	terms := r.onceTerms()
+	if earlier, suspect := terms.Overlap(skip.TTL, skip.Waited); suspect && !r.Bool(flagVerbose) { // or the Locker has logged it
+		r.warnings.Warn(job.OverlapWarning, "names", r.names, "owner", skip.Owner, "earlier", earlier.Round(time.Millisecond), "window", terms.Window)
+	}
 	return exitOK
+}
+
+// describeSkip tells a person at a terminal why the command has not run.
+func describeSkip(skip *redlock.QuorumError) string {
+	return fmt.Sprintf("skipped: %q runs or has run on %s, whose lock has %v left",
+		skip.Names[0], cmp.Or(skip.Owner, "another client"), (skip.TTL + time.Second - 1).Truncate(time.Second))
 }

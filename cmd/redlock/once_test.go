@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,7 @@ func TestOnlyASkipOfRunOnceEndsWithStatusZero(t *testing.T) {
 	t.Parallel()
 	cluster := redlocktest.Start(t, 1)
 	cluster.Node(0).Set("stuck", "other data", 0)
+	cluster.Node(0).Set("hourly", "the last run", time.Minute)
 	unfit := filepath.Join(t.TempDir(), "unfit")
 	require.NoError(t, os.WriteFile(unfit, []byte("#!/no/such/interpreter\n"), 0o700)) //nolint:gosec // It is executed.
 	for _, test := range []struct {
@@ -30,6 +32,7 @@ func TestOnlyASkipOfRunOnceEndsWithStatusZero(t *testing.T) {
 		{"--once 1h -w 60 job -- echo ran", 0, ""},
 		{"--once 1h -w 60 -v job -- echo ran", 0, "msg=skipped"},
 		{"--once 1h -w 60 -E 75 job -- echo ran", 75, `"job" is held by`},
+		{"--once 1h -w 60 hourly -- echo ran", 0, "job skipped for an earlier run"},
 		{"--once 1s -E 0 stuck -- echo ran", 194, `cannot acquire "stuck"`},
 		{"--once 1s -E 0 --nodes localhost:1 job -- echo ran", 194, "connection refused"},
 		{"--once 0s job -- true", 196, "--once 0s: less than 1s"},

@@ -35,7 +35,7 @@ func newRun(after rest) *cli.Command {
 		Description: `Waits for the lock on NAME, runs CMD, and releases the lock when CMD has ended.
 The lock is renewed meanwhile. Several names are locked together, all or none.
 With --once WINDOW, one of all runs that start within WINDOW, or while CMD runs, runs CMD.
-The others print nothing and end with status 0. Use it for a job in several crontabs.
+The others end with status 0, and say so only on a terminal. Use it in several crontabs.
 With --permits N, up to N commands run at once: each holds one of NAME/1 to NAME/N.
 With --shared, any number of such commands run at once, but never beside one without it.
 
@@ -291,7 +291,7 @@ func (r *runner) connect(ctx context.Context, observer redlock.Observer) (*redlo
 		opts = append(opts, redlock.WithOwner(r.String("owner")))
 	}
 	if r.IsSet(flagOnce) {
-		wait = r.onceWait() // A start that is delayed beyond the window would repeat the job.
+		wait = r.onceTerms().Wait // A start that is delayed beyond the window would repeat the job.
 	}
 	ctx, cancel := limitReading(ctx, wait)
 	defer cancel()
@@ -313,7 +313,7 @@ func (r *runner) waitsForGuard() bool {
 func (r *runner) newProgress() *progress {
 	p := &progress{limit: r.wait(), tolerance: r.Duration("outage-tolerance"), waitsForGuard: r.waitsForGuard()}
 	if r.IsSet(flagOnce) {
-		p.limit, p.tolerance = r.onceWait(), r.onceWait()
+		p.limit, p.tolerance = r.onceTerms().Wait, r.onceTerms().Wait
 	}
 	if r.IsSet("permits") {
 		p.semaphore = r.names[0]

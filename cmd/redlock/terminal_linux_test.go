@@ -118,3 +118,12 @@ func TestRunSaysOnATerminalWhatItWaitsFor(t *testing.T) {
 	require.NoError(t, lock.Release(t.Context()))
 	assert.Equal(t, exitOK, p.status())
 }
+
+func TestRunOnceSaysOnATerminalThatItHasSkipped(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 1)
+	hold(t, cluster, "job", "db1:17")
+	screen, p := onTerminal(t, cluster, `"$R" run --once 1s job -- true`)
+	screen.await(`redlock: skipped: "job" runs or has run on db1:17, whose lock has `, 1)
+	assert.Equal(t, exitOK, p.status())
+}

@@ -54,14 +54,14 @@ func (c *Lock) Validate() error {
 	if err := c.validateWindow(); err != nil {
 		return err
 	}
-	usable := c.TTL - clock.Drift(c.TTL, c.DriftFactor)
+	usable := c.firstTTL() - clock.Drift(c.firstTTL(), c.DriftFactor)
 	label := token.CheckOwner(c.Owner)
 	switch {
 	case label != nil:
 		return Errorf("WithOwner(%.140q): %v", c.Owner, label)
 	case c.TTL < minTTL || c.TTL > clock.Longest:
 		return Errorf("WithTTL(%v): not between %v and %v", c.TTL, minTTL, clock.Longest)
-	case c.TTL%time.Millisecond != 0:
+	case c.TTL%time.Millisecond != 0 && !c.Once:
 		return Errorf("WithTTL(%v): not a whole number of milliseconds", c.TTL)
 	case !(c.DriftFactor >= 0 && c.DriftFactor < 1): // not NaN either
 		return Errorf("WithDriftFactor(%v): not at least 0 and below 1", c.DriftFactor)
@@ -70,7 +70,7 @@ func (c *Lock) Validate() error {
 	case c.MinValidity < 0:
 		return Errorf("WithMinValidity(%v): negative", c.MinValidity)
 	case c.MinValidity >= usable:
-		return Errorf("WithMinValidity(%v): a TTL of %v less drift is %v", c.MinValidity, c.TTL, usable)
+		return Errorf("WithMinValidity(%v): a TTL of %v less drift is %v", c.MinValidity, c.firstTTL(), usable)
 	case c.MaxAttempts < 0:
 		return Errorf("WithMaxAttempts(%d): negative", c.MaxAttempts)
 	case c.MaxWait < 0:
@@ -111,9 +111,9 @@ func (c *Locker) CheckGuards(lock *Lock) error {
 		const remedy = "or lengthen the guard in every client"
 		switch {
 		case guard.length == 0:
-		case lock.Once && guard.length < lock.Hold():
+		case lock.Once && guard.length < lock.Job().Hold():
 			return Errorf("window %v: with a wait of %v the lock is kept for %v, which is longer than %s(%v); shorten the window or WithMaxWait, %s",
-				lock.Window, lock.MaxWait, lock.Hold(), guard.option, guard.length, remedy)
+				lock.Window, lock.MaxWait, lock.Job().Hold(), guard.option, guard.length, remedy)
 		case guard.length < lock.MinHold:
 			return Errorf("%s(%v): shorter than the lock's WithMinHold(%v); shorten that, %s", guard.option, guard.length, lock.MinHold, remedy)
 		case guard.length < lock.TTL:

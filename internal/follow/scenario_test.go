@@ -3,9 +3,6 @@ package follow_test
 import (
 	"errors"
 	"flag"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +13,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/testkit/rules"
 )
 
 // A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags =>
@@ -131,27 +129,8 @@ func (s *scenario) play(t *testing.T, words []string) string {
 }
 
 func TestEveryRuleHoldsInItsScenarios(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	require.NoError(t, err)
-	rules := regexp.MustCompile(`\d\. (\w+):`).FindAllStringSubmatch(string(doc), -1)
-	files, err := filepath.Glob("testdata/*.txt")
-	require.NoError(t, err)
-	require.Len(t, rules, len(files))
 	longest := func(n time.Duration) time.Duration { return n - 1 }
-	fresh := scenario{policy: follow.Policy{Settings: follow.Settings{Timeout: 400 * time.Millisecond, Random: longest}}}
-	for _, rule := range rules {
-		t.Run(rule[1], func(t *testing.T) {
-			text, err := os.ReadFile("testdata/" + rule[1] + ".txt")
-			require.NoError(t, err)
-			s := fresh
-			for i, line := range strings.Split(string(text), "\n") {
-				if line == "" {
-					s = fresh
-				} else if !strings.HasPrefix(line, "#") {
-					event, want, _ := strings.Cut(line, " => ")
-					require.Equal(t, want, s.play(t, strings.Fields(event)), "line %d: %s", i+1, line)
-				}
-			}
-		})
-	}
+	rules.Test(t, func() rules.Play {
+		return (&scenario{policy: follow.Policy{Settings: follow.Settings{Timeout: 400 * time.Millisecond, Random: longest}}}).play
+	})
 }

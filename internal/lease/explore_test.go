@@ -51,6 +51,7 @@ type config struct {
 	untimed    bool // keys can vanish at any time, and no clock says so: only numbers are checked
 	shared     bool // both clients resume the same lock at once
 	keeps      int8 // minimum hold
+	floor      int8 // the keys last for so long at least
 	breaks     bool // somebody deletes the keys on all nodes
 	resumes    bool // the first client hands its lock to another process
 	errors     bool // nodes answer with an error, and have done what they were asked, or not
@@ -83,6 +84,7 @@ type msg struct {
 	until  int8 // At+TTL, from now; a check counts with the TTL of the lock
 	check  bool
 	ttl    int8
+	more   int8  // by so much the keys outlast that, because of a floor
 	server uint8 // that executed it
 }
 
@@ -136,6 +138,7 @@ type explorer struct {
 
 func (x *explorer) fresh(c int) Lease {
 	l := Lease{Shared: x.reads(c), Size: x.nodes, TTL: time.Duration(x.ttl), Drift: time.Duration(x.drift)}
+	l.Floor.Keys, l.Floor.Valid = time.Duration(x.floor), time.Duration(max(x.floor-x.drift, 0))
 	if x.apart && c == 0 {
 		l.Size = 1
 	}
@@ -189,6 +192,7 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 			continue
 		}
 		m := msg{op: cmd.Op, number: uint8(cmd.Number), until: int8(cmd.At + cmd.TTL - now), ttl: int8(cmd.TTL)}
+		m.more = int8(w.lease[c].KeysTTL(cmd) - cmd.TTL)
 		if m.check = cmd.IsCheck(); m.check {
 			m.until += x.ttl
 		}
@@ -204,7 +208,7 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 
 // run is the Lua. A key whose TTL is nearly over may have expired.
 func (x *explorer) run(s *site, c int, m *msg) {
-	me, life := uint8(c+1), m.ttl+x.drift-x.fast
+	me, life := uint8(c+1), m.ttl+m.more+x.drift-x.fast
 	if x.shared {
 		me = 1
 	}
@@ -352,6 +356,7 @@ func (x *explorer) tick(w *world, c int) {
 	pass(&l.Keep)
 	pass(&l.KeysEnd)
 	pass(&l.Began)
+	pass(&l.Floor.From)
 	for n := range x.nodes {
 		s := &w.site[n]
 		if c == 0 && x.reads(c) {
@@ -394,6 +399,9 @@ func (x *explorer) settle(w *world) {
 	for c := range w.lease {
 		l := &w.lease[c]
 		past(&l.Keep, 0)
+		if l.Floor.From+l.Floor.Keys <= now {
+			l.Floor.From = 0
+		}
 		if l.Began != now || l.Phase == Ended {
 			l.Began = 0
 		}
@@ -409,14 +417,16 @@ func (x *explorer) settle(w *world) {
 				*node = Node{Keys: node.Keys}
 			}
 			s.denied[c] = s.denied[c] && l.Phase != Ended
-			past(&node.Until, 0)
-			past(&node.Checked, 0)
-			past(&node.Copied, 0)
+			if l.Floor.From == 0 { // Otherwise the lock outlives old rounds, and their order matters.
+				past(&node.Until, 0)
+				past(&node.Checked, 0)
+				past(&node.Copied, 0)
+				if node.Missed != 0 {
+					past(&node.Missed, now)
+				}
+			}
 			node.Had = node.Had && x.renews // Only a renewal or a check leads to a refill.
 			node.Lacks = false              // the explorer checks at any time
-			if node.Missed != 0 {
-				past(&node.Missed, now)
-			}
 			dirty = dirty || !l.Clean(n)
 			for i := range s.link[c].q {
 				m := &s.link[c].q[i]
@@ -434,7 +444,9 @@ func (x *explorer) settle(w *world) {
 						m.ttl = 0
 					}
 				}
-				m.until = max(m.until, 0)
+				if l.Floor.From == 0 {
+					m.until = max(m.until, 0)
+				}
 			}
 			for i := range s.link[c].late {
 				if s.link[c].late[i].op != 0 {
@@ -588,6 +600,9 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 			}
 			// What was promised until now may still be heard, and no more than that.
 			w.ghost[0].broken, w.ghost[1].broken = x.ttl-x.drift+1, x.ttl-x.drift+1
+			if floor := w.lease[0].Floor; floor.From != 0 {
+				w.ghost[0].broken = max(w.ghost[0].broken, int8(floor.From+floor.Valid-now)+1)
+			}
 		})
 	}
 	for n := range x.nodes {
@@ -1029,6 +1044,8 @@ var configs = []config{
 	{name: "one-away-lost", large: true, about: "connections are lost, too", ttl: 2, alone: true, lost: 1, refuses: true},
 	{name: "one-away-fence", large: true, about: "fencing numbers", ttl: 2, alone: true, fencing: true, tries: 1, refuses: true, slow: true},
 	{name: "one-keep", about: "minimum hold", ttl: 2, alone: true, renews: true, keeps: 1},
+	{name: "one-floor", about: "the keys of a job outlast their TTL", ttl: 2, floor: 4, alone: true, renews: true, keeps: 1},
+	{name: "one-floor-break", about: "and somebody deletes them", ttl: 2, floor: 4, alone: true, renews: true, breaks: true},
 	{name: "one-resend", about: "NOSCRIPT: commands are sent again", ttl: 2, alone: true, renews: true, resends: true},
 	{name: "one-break", about: "somebody deletes the keys", ttl: 3, alone: true, breaks: true, renews: true},
 	{name: "one-check", about: "checks, and the refills after them", ttl: 3, alone: true, renews: true, checks: true},

@@ -135,13 +135,23 @@ const (
 	Ended            // failed, lost or released: it never comes back
 )
 
-// Lease is the state of one token. Set the first five fields, then call Acquire or Resume, once.
+// A Floor makes keys last for longer than their TTL, as those of a scheduled job must. Every command
+// that sets or renews them keeps to it: see [Lease.KeysTTL]. The zero Floor changes nothing.
+type Floor struct {
+	From   time.Duration // when the attempt began; Acquire sets it
+	Keys   time.Duration // the keys last for so long after that, at least
+	Valid  time.Duration // and so each promise reaches so far; it allows for the drift during Keys
+	Margin time.Duration // by so much the keys outlast the TTL of a command
+}
+
+// Lease is the state of one token. Set the first six fields, then call Acquire or Resume, once.
 type Lease struct {
 	Size     int           // the number of nodes
 	TTL      time.Duration // of the keys
 	Drift    time.Duration // by how much the clocks of client and node can differ after a TTL
 	NoRefill bool          // others may release the token, and a late refill would bring its keys back
 	Shared   bool          // of a reader, whom a renewal may add to a node that has refused it
+	Floor    Floor
 
 	Phase    Phase
 	Released bool          // Release was called: the keys are being deleted
@@ -158,7 +168,18 @@ type Lease struct {
 //
 // Until then each of these nodes refuses every other token. Any two quorums share a
 // node, so no other token has a deadline that has not passed.
-func (l *Lease) Deadline() time.Duration {
+func (l *Lease) Deadline() time.Duration { return l.raised(l.promised()) }
+
+// raised returns how far a promise reaches with the floor.
+func (l *Lease) raised(until time.Duration) time.Duration {
+	if until == 0 {
+		return 0
+	}
+	return max(until, l.Floor.From+l.Floor.Valid)
+}
+
+// promised is Deadline without the floor. It grows with each renewal, and so it tells them apart.
+func (l *Lease) promised() time.Duration {
 	var until [MaxNodes]time.Duration
 	for i, n := range l.nodes() {
 		until[i] = n.Until
@@ -168,11 +189,25 @@ func (l *Lease) Deadline() time.Duration {
 }
 
 // Renewed returns the moment from which a quorum of nodes has promised a whole TTL.
-func (l *Lease) Renewed() time.Duration { return l.Deadline() + l.Drift - l.TTL }
+func (l *Lease) Renewed() time.Duration { return l.promised() + l.Drift - l.TTL }
+
+// KeysTTL returns the TTL that the nodes are told to give the keys.
+func (l *Lease) KeysTTL(c Command) time.Duration {
+	if c.Op == Release || c.Op == Confirm || c.IsCheck() {
+		return c.TTL
+	}
+	return max(c.TTL+l.Floor.Margin, l.Floor.From+l.Floor.Keys-c.At)
+}
+
+// LongestTTL returns the most that KeysTTL does for a command that sets or renews the keys.
+func (l *Lease) LongestTTL() time.Duration { return max(l.TTL+l.Floor.Margin, l.Floor.Keys) }
 
 // Acquire begins an attempt.
 func (l *Lease) Acquire(now time.Duration) Command {
 	l.Phase, l.Began = Acquiring, now
+	if l.Floor.Keys > 0 {
+		l.Floor.From = now
+	}
 	return l.set(Command{Op: Acquire, To: l.await(all), At: now, TTL: l.TTL})
 }
 
@@ -236,14 +271,15 @@ func (l *Lease) Tick(now time.Duration) {
 }
 
 // Release ends the lease, in any phase, and deletes its keys. If the lock is held and its minimum hold ends later, at
-// keep, the keys expire then. After Release nothing is sent that sets or renews keys.
+// keep, the keys expire then. With a floor they do so even if the lock was lost. After Release nothing is sent that
+// sets or renews keys.
 //
 // A lease that ends by itself keeps its keys, until Release or the end of their TTL.
 func (l *Lease) Release(now, keep time.Duration) Command {
 	if l.Released {
 		return Command{}
 	}
-	if l.Tick(now); l.Phase == Held && keep > now {
+	if l.Tick(now); (l.Phase == Held || l.Floor.Keys > 0) && keep > now {
 		l.Keep = keep
 	}
 	l.end(now)
@@ -433,7 +469,7 @@ func (l *Lease) vote(n *Node, c Command, r Reply) {
 // decide moves the lease to its next phase as soon as that is certain.
 func (l *Lease) decide(now time.Duration) Command {
 	if now >= l.Deadline() {
-		possible := func(n Node) bool { return n.Pending || now < n.Until }
+		possible := func(n Node) bool { return n.Pending || now < l.raised(n.Until) }
 		if l.Phase != Acquiring || l.count(possible) < l.quorum() {
 			l.end(now)
 		}
@@ -489,7 +525,7 @@ func (l *Lease) refill(now time.Duration) Command {
 			l.Nodes[i].Copied = n.Missed
 		}
 	}
-	return l.set(Command{Op: Refill, To: to, At: now, TTL: l.Deadline() + l.Drift - now, Number: l.Number})
+	return l.set(Command{Op: Refill, To: to, At: now, TTL: l.promised() + l.Drift - now, Number: l.Number})
 }
 
 // seenSince returns the nodes that had the keys in the round in which a node missed them, or later.
@@ -517,7 +553,8 @@ func (l *Lease) release(now time.Duration, to Set) Command {
 
 // postponeKeysEnd notes that a key may have been set or renewed at a time. A late renewal may still renew it once more.
 func (l *Lease) postponeKeysEnd(at time.Duration) {
-	l.KeysEnd = max(l.KeysEnd, max(at, l.Keep)+2*(l.TTL+l.Drift))
+	drift := max(l.Drift, l.Floor.Keys-l.Floor.Valid)
+	l.KeysEnd = max(l.KeysEnd, max(at, l.Keep)+2*(l.LongestTTL()+drift))
 }
 
 // await makes the attempt wait for the answers of some nodes, and returns these nodes.

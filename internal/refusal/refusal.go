@@ -77,7 +77,7 @@ var kinds = map[string]Kind{
 	"Could not find scripting engine":                  Misconfigured, // Valkey without Lua
 	"No such master":                                   Misconfigured, // a Sentinel
 
-	"unknown":             UnknownCommand,
+	"unknown ":            UnknownCommand, // twemproxy says just "unknown" when its server fails
 	"Unknown subcommand":  UnknownCommand, // Redis 6
 	"unsupported command": UnknownCommand, // Envoy
 

@@ -46,7 +46,7 @@ var replies = map[refusal.Kind][]string{
 		"ERR Can not execute a write command 'set' while the cluster is down and readonly",
 	},
 	refusal.Paused: {"PAUSED 12", "ERR PAUSED 12"},
-	refusal.Other:  {"", "ERR fencing counter is not a number", "ERR the key READONLY is odd", "ASKING is no redirect"},
+	refusal.Other:  {"", "ERR unknown", "ERR fencing counter is not a number", "ERR the key READONLY is odd", "ASKING is no redirect"},
 }
 
 func TestEachWordingHasItsKind(t *testing.T) {

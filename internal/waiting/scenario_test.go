@@ -3,16 +3,13 @@ package waiting_test
 import (
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/rules"
 	"github.com/redquorum/go-redlock/internal/waiting"
 )
 
@@ -103,29 +100,10 @@ func (s *scenario) play(t *testing.T, words []string) string {
 }
 
 func TestEveryRuleHoldsInItsScenarios(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	require.NoError(t, err)
-	rules := regexp.MustCompile(`\d\. (\w+):`).FindAllStringSubmatch(string(doc), -1)
-	files, err := filepath.Glob("testdata/*.txt")
-	require.NoError(t, err)
-	require.Len(t, rules, len(files))
-	for _, rule := range rules {
-		t.Run(rule[1], func(t *testing.T) {
-			text, err := os.ReadFile("testdata/" + rule[1] + ".txt")
-			require.NoError(t, err)
-			fresh := scenario{
-				waiter: waiting.Waiter{MinDelay: 50 * time.Millisecond, MaxDelay: 250 * time.Millisecond},
-				view:   waiting.View{UntilDeadline: time.Hour, ClaimWindow: 10 * time.Millisecond},
-			}
-			s := fresh
-			for i, line := range strings.Split(string(text), "\n") {
-				if line == "" {
-					s = fresh
-				} else if !strings.HasPrefix(line, "#") {
-					event, want, _ := strings.Cut(line, " => ")
-					require.Equal(t, want, s.play(t, strings.Fields(event)), "line %d: %s", i+1, line)
-				}
-			}
-		})
-	}
+	rules.Test(t, func() rules.Play {
+		return (&scenario{
+			waiter: waiting.Waiter{MinDelay: 50 * time.Millisecond, MaxDelay: 250 * time.Millisecond},
+			view:   waiting.View{UntilDeadline: time.Hour, ClaimWindow: 10 * time.Millisecond},
+		}).play
+	})
 }

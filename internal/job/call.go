@@ -1,0 +1,245 @@
+package job
+
+import "time"
+
+// Settings are the options of a call.
+type Settings struct {
+	Terms
+	MaxAttempts  int // 0: no limit
+	WaitForGuard bool
+	Retry        Delay                               // after a refusal
+	OutageRetry  Delay                               // after too few replies
+	Random       func(n time.Duration) time.Duration // returns a duration in [0, n)
+}
+
+// A Delay is a range of durations.
+type Delay struct{ Min, Max time.Duration }
+
+// An Attempt is one that has failed.
+type Attempt struct {
+	Token    string
+	Failure  Failure
+	PauseEnd time.Duration // set if it is Paused
+	HadFirst bool          // it was granted the node that all callers put first
+}
+
+// Failure says why an attempt has failed.
+type Failure uint8
+
+// The failures.
+const (
+	Outage  Failure = iota // too few nodes have replied in time
+	Refused                // others have keys
+	Paused                 // a guard grants no locks for now
+	Fatal                  // trying again is pointless
+)
+
+// A Step is what the caller does next.
+type Step struct {
+	Do    Action
+	Until time.Duration // when a Try gives up, or a Sleep ends
+	Why   Reason        // of Fail
+}
+
+// An Action is the kind of a [Step]. The first three say which method takes their outcome.
+type Action uint8
+
+// The actions.
+const (
+	Try   Action = iota // make an attempt: [Call.Won] or [Call.Missed]
+	Peek                // read the key on all nodes: [Call.Looked]
+	Sleep               // [Call.Woke]
+	Run                 // the lock is the caller's
+	Skip                // the holder in the last look runs the job, or has run it
+	Fail                // delete the keys of a win, and report an error
+)
+
+// Reason says why a call cannot tell whether the job has run elsewhere.
+type Reason uint8
+
+// The reasons.
+const (
+	Unanswered  Reason = iota // the votes of the last attempt say why
+	Split                     // no key is on a quorum
+	NeverEnds                 // the key has no TTL
+	Shared                    // readers hold the name
+	OwnToken                  // a failed attempt of this call is on a quorum
+	Unconfirmed               // the token on a quorum may be a rival's failed attempt
+	Unseen                    // a whole run may have passed unseen
+)
+
+// A Call is one caller of a job, from its first attempt to its verdict.
+type Call struct {
+	Settings
+	stage    stage
+	waitEnd  time.Duration
+	watch    Watch
+	own      map[string]bool // the tokens of its attempts
+	attempts int             // since the last pause
+	last     Attempt
+	why      Reason
+
+	// Of the last look.
+	lookedAt  time.Duration // when it ended
+	roundTrip time.Duration
+	sawOthers bool // it has shown their keys, or has followed a refusal
+	splits    int  // looks in a row that have found the votes split
+
+	// These are for the rule "doubt".
+	clearAt  time.Duration // when the last look began that has ruled out its own tokens
+	blindEnd time.Duration // the end of the last whole wait without such a look
+	rival    rival
+}
+
+type stage uint8
+
+const (
+	competing  stage = iota
+	lastLook         // the wait is over
+	confirming       // and the rival's token has had its wait
+)
+
+// rival is a token that a look has found on a quorum.
+type rival struct {
+	key     Key
+	on      nodes
+	due     time.Duration // if it is still there then, it is a run
+	trusted bool          // its owner cannot have skipped for a token of ours
+}
+
+// NewCall returns a call that has begun at some time. Its first step is that of [Call.Woke].
+func NewCall(s Settings, began time.Duration) *Call {
+	return &Call{Settings: s, waitEnd: began + s.Wait, watch: Watch{began + s.Wait}, own: map[string]bool{}, clearAt: began}
+}
+
+// Woke returns the step after a sleep.
+func (c *Call) Woke(now time.Duration) Step {
+	if c.mayTry(now) {
+		return Step{Do: Try, Until: c.Deadline()}
+	}
+	return c.finish(now)
+}
+
+// Won returns the step after an attempt that has got the lock.
+func (c *Call) Won(now time.Duration) Step {
+	if now >= c.watch.Until { // fresh
+		return Step{Do: Fail, Why: Unseen}
+	}
+	return Step{Do: Run}
+}
+
+// Missed returns the step after an attempt that has failed.
+func (c *Call) Missed(now time.Duration, a Attempt) Step {
+	c.own[a.Token], c.last = true, a
+	c.attempts++
+	if a.Failure != Outage || now < c.Deadline() { // One that was cut short explains nothing.
+		c.why = Unanswered
+	}
+	switch a.Failure {
+	case Fatal:
+		return Step{Do: Fail}
+	case Outage:
+		return c.retry(now, c.draw(c.OutageRetry))
+	case Paused:
+		if c.WaitForGuard { // pause
+			c.waitEnd, c.attempts = max(c.waitEnd, a.PauseEnd+c.Wait), 0
+		}
+	case Refused:
+	}
+	return Step{Do: Peek}
+}
+
+// Looked returns the step after a look. doubt is when the first attempt of this call began whose
+// keys may have been on a quorum, or may get there. It is 0 if there is none.
+func (c *Call) Looked(now time.Duration, look Look, doubt time.Duration) Step {
+	c.note(now, look)
+	if holder := look.Holder(); holder >= 0 {
+		if c.splits = 0; c.isRun(now, look, look.Keys[holder], doubt) {
+			return Step{Do: Skip}
+		}
+	} else if c.last.Failure == Refused {
+		c.why = Split
+		c.splits++
+	}
+	return c.retry(now, c.delayAfterLook(now))
+}
+
+// note keeps what a look says, apart from its holder.
+func (c *Call) note(now time.Duration, look Look) {
+	c.lookedAt, c.roundTrip, c.sawOthers = now, now-look.Began, c.last.Failure == Refused || look.showsOthers(c.own)
+	if look.IsFree(c.own) { // fresh
+		c.watch.SawFree(look.Began, now, c.Window)
+	}
+	if look.rulesOut(c.own) { // doubt
+		if now-c.clearAt >= c.Wait {
+			c.blindEnd = now
+		}
+		c.clearAt = look.Began
+	}
+}
+
+// isRun reports whether the key that is on a quorum is that of another caller's run.
+func (c *Call) isRun(now time.Duration, look Look, key Key, doubt time.Duration) bool {
+	switch {
+	case key.Kind == Forever:
+		c.why = NeverEnds
+	case key.Kind == Readers:
+		c.why = Shared
+	case c.own[key.Token]:
+		c.why = OwnToken
+	case doubt == 0:
+		return true
+	case key != c.rival.key:
+		c.why = Unconfirmed
+		c.rival = rival{key: key, on: look.having(key), due: now + c.Wait, trusted: c.blindEnd < doubt+c.Wait}
+	default:
+		c.why = Unconfirmed
+		return c.rival.trusted && look.Began >= c.rival.due && look.isQuorum(c.rival.on&look.having(key))
+	}
+	return false
+}
+
+func (c *Call) delayAfterLook(now time.Duration) time.Duration {
+	switch {
+	case c.last.Failure == Paused: // pause; the rule "doubt" needs several looks in each wait
+		return max(min(c.last.PauseEnd-now, c.PauseRetry(), c.Wait/4), time.Millisecond)
+	case c.splits == 0:
+		return c.draw(c.Retry)
+	case c.last.HadFirst: // split
+		return c.Retry.Min
+	}
+	return c.draw(c.Retry) + c.draw(Delay{c.roundTrip, time.Duration(1+c.splits) * c.roundTrip})
+}
+
+func (c *Call) draw(d Delay) time.Duration { return d.Min + c.Random(d.Max-d.Min+1) }
+
+// Deadline returns when the call stops trying, unless it learns more.
+func (c *Call) Deadline() time.Duration { return min(c.waitEnd, c.watch.Until) }
+
+func (c *Call) mayTry(now time.Duration) bool {
+	return c.stage == competing && now < c.Deadline() && (c.MaxAttempts == 0 || c.attempts < c.MaxAttempts)
+}
+
+func (c *Call) retry(now, delay time.Duration) Step {
+	if c.mayTry(now) {
+		return Step{Do: Sleep, Until: min(now+delay, c.Deadline())}
+	}
+	return c.finish(now)
+}
+
+// finish returns the step of a call that makes no more attempts. A look can still justify a skip.
+func (c *Call) finish(now time.Duration) Step {
+	switch awaitsRival := c.stage < confirming && c.rival.trusted; {
+	case awaitsRival && now < c.rival.due: // doubt
+		return Step{Do: Sleep, Until: c.rival.due}
+	case awaitsRival:
+		c.stage = confirming
+		return Step{Do: Peek}
+	case c.stage == competing && c.sawOthers && now > c.lookedAt: // split
+		c.stage = lastLook
+		return Step{Do: Peek}
+	case c.watch.Until < c.waitEnd && now >= c.watch.Until: // fresh
+		return Step{Do: Fail, Why: Unseen}
+	}
+	return Step{Do: Fail, Why: c.why}
+}

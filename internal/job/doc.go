@@ -1,0 +1,32 @@
+// Package job decides what a caller of a scheduled job does: when it tries to get the lock, and
+// whether it runs the job, skips it or reports an error. It also says for how long the keys of a run
+// last. It sends nothing, reads no clock, and is given its randomness.
+//
+// Callers that begin within the window of the first must not repeat its run, and each of them
+// retries for one wait. So the keys of a run last for the hold, which is the window plus the wait.
+// A caller joins no queue, because it never wants the lock after another holder. After a refusal it
+// looks at the nodes, which tells a holder from split votes.
+//
+// # Rules
+//
+// Each rule has its scenarios in the file of its name in testdata.
+//
+//  1. skip: A caller skips the job only for the token of another call on a quorum. Anything else is
+//     retried until the wait is over, and is then an error. No token of the same call is a rival's.
+//  2. doubt: The keys of a failed attempt can be on a quorum, too, and two callers could then skip
+//     for each other. So a caller with such an attempt skips only for a token that stays on one
+//     quorum for a whole wait, and only if it knows that its own token has not stayed for so long.
+//     The owner of that token cannot have skipped for ours.
+//  3. fresh: A win counts only if no whole run can have passed unseen. That is certain for one wait
+//     after the call began, and for one window after each look that has found the name free in time.
+//     A process can be stopped at any step, so the time is judged after the win.
+//  4. pause: The wait begins anew after the pause of a guard. Meanwhile the caller keeps trying and
+//     looking, because a rival's pause may be shorter.
+//  5. split: After split votes, the caller that had the first node retries first. The others give it
+//     a round trip, and more after each split. Their wait can end meanwhile, so they look once more.
+//  6. keep: Once a job has begun, its keys last until the hold is over, whatever ends its lock. They
+//     also outlast the lock by one wait, for a caller that came at the last moment. A renewal adds
+//     nothing to the hold, so a crash does not cost the next run.
+//  7. overlap: A skip for a run that began about a window earlier is probably a mistake: the window
+//     is as long as the job's interval, or the job is.
+package job

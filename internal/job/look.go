@@ -1,0 +1,71 @@
+package job
+
+import (
+	"math/bits"
+	"time"
+)
+
+// A Look is what the nodes have shown of the job's key.
+type Look struct {
+	Began time.Duration
+	Keys  []Key // one for each node
+}
+
+// Key is what one node has shown.
+type Key struct {
+	Kind  KeyKind
+	Token string // set if the node has the key
+}
+
+// KeyKind says who can have set a key.
+type KeyKind uint8
+
+// The kinds of key.
+const (
+	NoReply KeyKind = iota
+	Free            // there is no key
+	Token           // a lock of a single holder
+	Readers         // the marker of a shared lock
+	Forever         // a key that never expires, which is no lock
+)
+
+// nodes is a set of nodes, one bit each.
+type nodes uint
+
+func (l Look) isQuorum(set nodes) bool { return bits.OnesCount(uint(set)) > len(l.Keys)/2 }
+
+func (l Look) where(which func(Key) bool) (set nodes) {
+	for i, k := range l.Keys {
+		if which(k) {
+			set |= 1 << i
+		}
+	}
+	return set
+}
+
+func (l Look) having(key Key) nodes { return l.where(func(k Key) bool { return k == key }) }
+
+// Holder returns a node with the key that a quorum has, or -1 if there is no such key.
+func (l Look) Holder() int {
+	for i, k := range l.Keys {
+		if k.Kind > Free && l.isQuorum(l.having(k)) {
+			return i
+		}
+	}
+	return -1
+}
+
+// IsFree reports whether a quorum has replied, and no node has a key other than the caller's own.
+// A single key may be what is left of a run that other nodes have forgotten.
+func (l Look) IsFree(own map[string]bool) bool {
+	return l.isQuorum(l.where(func(k Key) bool { return k.Kind != NoReply })) && !l.showsOthers(own)
+}
+
+func (l Look) showsOthers(own map[string]bool) bool {
+	return l.where(func(k Key) bool { return k.Kind > Free && !own[k.Token] }) != 0
+}
+
+// rulesOut reports whether none of the tokens can be on a quorum.
+func (l Look) rulesOut(tokens map[string]bool) bool {
+	return !l.isQuorum(l.where(func(k Key) bool { return k.Kind == NoReply || tokens[k.Token] }))
+}

@@ -1,0 +1,108 @@
+package job_test
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/job"
+	"github.com/redquorum/go-redlock/internal/testkit/rules"
+)
+
+// A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags =>
+// step". The call begins at 0s, with a window of 20 s and a wait of 2 s unless its first line has
+// other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
+// The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
+// no reply, "readers" or "forever". The doubt stays in force.
+type scenario struct {
+	call  *job.Call
+	doubt time.Duration
+}
+
+// start keeps the scenario's time away from 0, which is no time.
+const start = time.Hour
+
+var (
+	failures = map[string]job.Failure{"outage": job.Outage, "refused": job.Refused, "paused": job.Paused, "fatal": job.Fatal}
+	keys     = map[string]job.Key{
+		"?": {}, "-": {Kind: job.Free}, "readers": {Kind: job.Readers, Token: "marker"}, "forever": {Kind: job.Forever, Token: "data"},
+	}
+	reasons = [...]string{"unanswered", "split", "never-ends", "shared", "own-token", "unconfirmed", "unseen"}
+)
+
+func moment(field *time.Duration) func(string) error {
+	return func(text string) error {
+		d, err := time.ParseDuration(text)
+		*field = start + d
+		return err
+	}
+}
+
+func (s *scenario) play(t *testing.T, words []string) string {
+	var now time.Duration
+	require.NoError(t, moment(&now)(words[0]))
+	delay := job.Delay{Min: 50 * time.Millisecond, Max: 250 * time.Millisecond}
+	settings := job.Settings{Retry: delay, OutageRetry: delay, Random: func(n time.Duration) time.Duration { return n / 2 }}
+	attempt, look := job.Attempt{Token: "own", Failure: failures[words[1]]}, job.Look{Began: now}
+
+	f := flag.NewFlagSet(words[1], flag.ContinueOnError)
+	f.DurationVar(&settings.Window, "window", 20*time.Second, "")
+	f.DurationVar(&settings.Wait, "wait", 2*time.Second, "")
+	f.IntVar(&settings.MaxAttempts, "max-attempts", 0, "")
+	f.BoolVar(&settings.WaitForGuard, "wait-for-guard", true, "")
+	f.BoolVar(&attempt.HadFirst, "had-first", false, "")
+	f.Func("until", "", moment(&attempt.PauseEnd))
+	f.Func("began", "", moment(&look.Began))
+	f.Func("doubt", "", moment(&s.doubt))
+	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
+	require.NoError(t, f.Parse(words[2:]))
+	if s.call == nil {
+		s.call = job.NewCall(settings, start)
+	}
+
+	switch words[1] {
+	case "woke":
+		return describe(s.call.Woke(now), now)
+	case "won":
+		return describe(s.call.Won(now), now)
+	case "looked":
+		for word := range strings.SplitSeq(*nodes, ",") {
+			key, special := keys[word]
+			if !special {
+				key = job.Key{Kind: job.Token, Token: word}
+			}
+			look.Keys = append(look.Keys, key)
+		}
+		return describe(s.call.Looked(now, look, s.doubt), now)
+	case "released":
+		return fmt.Sprint("keep until ", s.call.KeepUntil(start, now)-start)
+	case "validity":
+		return s.call.Validity(*drift).String()
+	case "skipped":
+		if earlier, suspect := s.call.Overlap(*left, now-start); suspect {
+			return fmt.Sprint("warn ", earlier)
+		}
+		return "quiet"
+	}
+	require.Contains(t, failures, words[1])
+	return describe(s.call.Missed(now, attempt), now)
+}
+
+func describe(step job.Step, now time.Duration) string {
+	return map[job.Action]string{
+		job.Try:   fmt.Sprint("try until ", step.Until-start),
+		job.Peek:  "look",
+		job.Sleep: fmt.Sprint("sleep ", step.Until-now),
+		job.Run:   "run",
+		job.Skip:  "skip",
+		job.Fail:  "fail " + reasons[step.Why],
+	}[step.Do]
+}
+
+func TestEveryRuleHoldsInItsScenarios(t *testing.T) {
+	rules.Test(t, func() rules.Play { return new(scenario).play })
+}

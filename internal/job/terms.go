@@ -1,0 +1,62 @@
+package job
+
+import "time"
+
+// Terms are the two durations on which all callers of a job agree.
+type Terms struct {
+	Window time.Duration // callers that begin within so long of the first do not repeat its run
+	Wait   time.Duration // for how long a caller retries
+}
+
+// The bounds of the default wait. The shorter one leaves time to connect and to retry after split
+// votes. The longer one keeps the lock from outlasting a large window by much.
+const (
+	ShortestWait = time.Second
+	longestWait  = 5 * time.Second
+)
+
+// DefaultWait returns the wait of a caller that has chosen none.
+func DefaultWait(window time.Duration) time.Duration {
+	return min(max(window/10, ShortestWait), longestWait)
+}
+
+// Hold returns for how long the keys of a run last, at least.
+func (t Terms) Hold() time.Duration { return t.Window + t.Wait }
+
+// Validity returns for how long a runner may rely on its lock without a renewal, if clocks can
+// differ by drift during the hold. The keys must outlast the lock by a wait.
+func (t Terms) Validity(drift time.Duration) time.Duration { return t.Hold() - max(drift, t.Wait) }
+
+// KeepUntil returns when the keys end of a run that began at some time, and is released now.
+func (t Terms) KeepUntil(began, now time.Duration) time.Duration {
+	return max(began+t.Hold(), now+t.Wait)
+}
+
+// PauseRetry returns how often a caller tries during the pause of a guard. A window must not pass
+// between two looks, even if a few of them fail.
+func (t Terms) PauseRetry() time.Duration {
+	return min(max(t.Window/8, 50*time.Millisecond), time.Second)
+}
+
+// OverlapWarning is the message for a skip that [Terms.Overlap] suspects.
+const OverlapWarning = "job skipped for an earlier run: its interval must be longer than the window, and than the job, plus the wait"
+
+// Overlap reports whether a skip is probably a mistake, given the TTL that the other run's keys have
+// left and how long the call has taken. That run began at least so much earlier than the call.
+func (t Terms) Overlap(left, took time.Duration) (earlier time.Duration, suspect bool) {
+	earlier = t.Hold() - left - took
+	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
+	return earlier, earlier >= t.Window-jitter
+}
+
+// A Watch says until when no whole run can have passed a caller by. The zero Watch has lapsed.
+type Watch struct{ Until time.Duration }
+
+// SawFree notes that a look from began until now has found the name free. A run may have been
+// acquiring the lock at that time, so its keys are only certain to last for another window. A look
+// that comes too late says nothing about the time before it.
+func (w *Watch) SawFree(began, now, window time.Duration) {
+	if now < w.Until {
+		w.Until = max(w.Until, began+window)
+	}
+}
