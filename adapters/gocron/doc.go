@@ -35,6 +35,9 @@
 //     can have Lockers of their own, with gocron.WithDistributedJobLocker.
 //   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard].
 //
+// An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
+// changes. See [NewElector].
+//
 // A gocron.DurationJob counts from the start of each process, so replicas start it at unrelated
 // times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector.
 //
@@ -48,6 +51,11 @@
 //
 // While a guard pauses new locks, a Locker waits, so the job runs late, and once. An
 // Elector does not wait: if no replica leads, the runs during the pause are skipped and logged.
+//
+// When a leader steps down, it keeps its lock until the minimum hold after its last run is over,
+// and a follower takes over a few round trips later. Until then the followers return ErrTaken, and
+// nobody runs jobs. The new leader logs a warning if it skipped a job within half the minimum hold
+// before it won, since its predecessor cannot have run that job.
 //
 // # Keys
 //

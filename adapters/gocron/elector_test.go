@@ -101,6 +101,7 @@ func TestAnElectorBacksOffAfterAPermanentFailure(t *testing.T) {
 		s.nodes.Node(0).SetDelay(time.Millisecond) // A busy loop would otherwise stop the virtual clock.
 		s.nodes.Node(0).SetError("NOPERM no permissions", "EVALSHA", "EVAL")
 		require.ErrorIs(t, s.elector(s.connect()).IsLeader(t.Context()), redlock.ErrNoQuorum)
+		assert.Less(t, time.Since(s.began), 100*time.Millisecond, "the first election does not wait for a retry")
 		time.Sleep(5 * time.Second)
 		assert.Less(t, s.nodes.Node(0).CountOf("EVALSHA"), 200)
 	})

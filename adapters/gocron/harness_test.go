@@ -76,8 +76,8 @@ func (s *scene) locker(minHold time.Duration, opts ...redlock.Option) *redlockgo
 	return l
 }
 
-func (s *scene) elector(locker *redlock.Locker) *redlockgocron.Elector {
-	e, err := redlockgocron.NewElector(locker, "scheduler", 4*time.Second, redlockgocron.WithLogger(slog.New(s)))
+func (s *scene) elector(locker *redlock.Locker, opts ...redlock.LockOption) *redlockgocron.Elector {
+	e, err := redlockgocron.NewElector(locker, "scheduler", 4*time.Second, redlockgocron.WithLogger(slog.New(s)), redlockgocron.WithLockOptions(opts...))
 	require.NoError(s.t, err)
 	s.t.Cleanup(func() { assert.NoError(s.t, e.Close()) })
 	return e
