@@ -28,8 +28,9 @@ type conn struct {
 	inbound  time.Time // when the last packet to the node arrives
 	outbound time.Time // when the last packet from it arrives
 	channels map[string]bool
-	lost     bool // what is sent to the node does not arrive any more
-	silent   bool // what the node answers does not arrive any more
+	backlog  [][]string // a command that a [Mishap] delays, and those behind it
+	lost     bool       // what is sent to the node does not arrive any more
+	silent   bool       // what the node answers does not arrive any more
 
 	buf     bytes.Buffer // arrived, not yet read
 	failed  error        // what Read and Write return

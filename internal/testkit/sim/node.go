@@ -176,6 +176,9 @@ type Node struct {
 	// that it has arrived at the node, that an answer has arrived at the client.
 	// The node is locked.
 	Moved func(client int)
+	// Intercept, if set, decides what goes wrong with a script call that the node is about to
+	// execute. The node is locked.
+	Intercept func(node, client int, script *scripts.Script, keys, args []string) Mishap
 
 	mu     sync.Mutex // guards what follows, and the connections
 	store  *Store
@@ -487,6 +490,10 @@ func (n *Node) executeLocked(w work) {
 		return
 	}
 	n.movedLocked(w.conn)
+	if n.Intercept != nil {
+		n.interceptLocked(w.conn, w.commands)
+		return
+	}
 	var reply []byte
 	for _, command := range w.commands {
 		reply = n.answerLocked(w.conn, reply, command)
