@@ -160,6 +160,9 @@ func (h *schedule) strikeLocked(f *aimedFault, p *replica, node int) sim.Mishap 
 	n, first, end := h.cluster.Node(node), !f.struck, time.Now().Add(f.length)
 	if f.struck = true; f.kind != crashes && f.kind != proxyError {
 		h.faultsEnd = latest(h.faultsEnd, end)
+		if first {
+			h.allowDelayLocked(f, p)
+		}
 	}
 	// The node is locked, so other goroutines change it.
 	meanwhile := func(begin, end func()) {
@@ -185,18 +188,10 @@ func (h *schedule) strikeLocked(f *aimedFault, p *replica, node int) sim.Mishap 
 	case proxyError:
 		return sim.Mishap{Reply: f.reply}
 	case runsLate:
-		if first {
-			p.delayed += f.length
-		}
 		return sim.Mishap{Delay: f.length}
 	case cutOff:
 		meanwhile(func() { n.SetApart(p.client, true) }, func() { n.SetApart(p.client, false) })
 	case nodeHangs:
-		if first {
-			for _, other := range h.replicas {
-				other.delayed += f.length
-			}
-		}
 		meanwhile(n.Hang, n.Resume)
 	case nodeIsDown:
 		meanwhile(n.Stop, func() { n.Start(nil) })
@@ -204,8 +199,18 @@ func (h *schedule) strikeLocked(f *aimedFault, p *replica, node int) sim.Mishap 
 	return sim.Mishap{}
 }
 
+// allowDelayLocked notes that a fault can hold commands up until it is over and their replica has
+// reconnected. A command that is late makes its keys end that much later.
+func (h *schedule) allowDelayLocked(f *aimedFault, struck *replica) {
+	for _, p := range h.replicas {
+		if p == struck || f.kind == nodeHangs || f.kind == nodeIsDown {
+			p.delayed += f.length + warmUp
+		}
+	}
+}
+
 func (h *schedule) stopLocked(p *replica, length time.Duration) {
-	p.stoppedUntil, p.delayed = latest(p.stoppedUntil, time.Now().Add(length)), p.delayed+length
+	p.stoppedUntil = latest(p.stoppedUntil, time.Now().Add(length))
 	h.faultsEnd = latest(h.faultsEnd, p.stoppedUntil)
 	go func() {
 		h.cluster.Pause(p.client, true)
@@ -242,6 +247,7 @@ func (s stopper) Observe(_ context.Context, e redlock.Event) {
 	if p.attempts++; p.attempts == p.stopsAt {
 		h.logLocked(p.String(), "%s %d, for %v", stopAfterAttempt, p.attempts, p.stopsFor)
 		h.counts[stopAfterAttempt]++
+		p.delayed += p.stopsFor + warmUp
 		h.stopLocked(p, p.stopsFor)
 	}
 	h.mu.Unlock()
