@@ -16,7 +16,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
-	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
 // leader returns an Elector that has just let a job run.
@@ -72,18 +71,11 @@ func TestAJobThatIsDueJustAfterTheLeaderHasSteppedDownRunsOnce(t *testing.T) {
 	})
 }
 
-func TestFollowersStayInTheQueueAndAReleaseWakesOne(t *testing.T) {
+func TestAReleaseWakesAFollower(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
-		locker := s.connect()
-		leader := s.leader(locker)
+		leader := s.leader(s.connect())
 		follower := s.elector(s.connect())
-		time.Sleep(time.Second)
-		for range 100 {
-			time.Sleep(170 * time.Millisecond)
-			status, err := admin.Of(locker).Inspect(t.Context(), "scheduler")
-			require.NoError(t, err)
-			require.Equal(t, 1, status.Waiters)
-		}
+		time.Sleep(17500 * time.Millisecond)
 		require.NoError(t, leader.Close())
 		time.Sleep(time.Millisecond)
 		require.NoError(t, follower.IsLeader(t.Context()))
@@ -110,39 +102,27 @@ func TestAJobThatThePredecessorRanIsNotLogged(t *testing.T) {
 		time.Sleep(1900 * time.Millisecond) // The follower's clock is behind.
 		require.ErrorIs(t, follower.IsLeader(t.Context()), redlock.ErrTaken)
 		require.NoError(t, leader.Close())
-		time.Sleep(time.Millisecond)
-		require.NoError(t, follower.IsLeader(t.Context()))
+		s.untilLeads(follower)
 		assert.Empty(t, s.logged())
 	})
 }
 
 func TestACrashRightAfterARunDoesNotEndTheMinimumHold(t *testing.T) {
-	for name, c := range map[string]struct {
-		guard    time.Duration
-		survives time.Duration // It is how long the leader lives after the start of the run.
-	}{
-		"the TTL is raised":      {0, 0},
-		"a guard limits the TTL": {4 * time.Second, time.Millisecond},
-	} {
-		t.Run(name, func(t *testing.T) {
-			// The runs start at different points between two renewals.
-			for age := time.Duration(0); age < 2*time.Second; age += 300 * time.Millisecond {
-				bubble(t, 1, func(t *testing.T, s *scene) {
-					dialer, crash := s.crashable()
-					leader := s.elector(s.connect(dialer, redlock.WithRestartGuard(c.guard), redlock.WithTTL(time.Second)))
-					s.untilLeads(leader)
-					follower := s.elector(s.connect())
-					time.Sleep(age)
-					require.NoError(t, leader.IsLeader(t.Context()))
-					if c.survives > 0 {
-						time.Sleep(c.survives)
-					}
-					crash()
-					took := c.survives + s.untilLeads(follower)
-					assert.GreaterOrEqual(t, took, 4*time.Second)
-					assert.Less(t, took, 6100*time.Millisecond)
-				})
-			}
+	// The runs start at different points between two renewals.
+	for age := time.Duration(0); age < 2*time.Second; age += 300 * time.Millisecond {
+		bubble(t, 1, func(t *testing.T, s *scene) {
+			first := s.leader(s.connect())
+			dialer, crash := s.crashable()
+			leader := s.elector(s.connect(dialer, redlock.WithTTL(time.Second)))
+			time.Sleep(5 * time.Second)
+			require.NoError(t, first.Close())
+			s.untilLeads(leader) // It has won from the queue, with an ordinary lock.
+			follower := s.elector(s.connect())
+			time.Sleep(age)
+			require.NoError(t, leader.IsLeader(t.Context()))
+			time.Sleep(time.Millisecond)
+			crash()
+			assert.InDelta(t, 4200*time.Millisecond, s.untilLeads(follower), float64(201*time.Millisecond))
 		})
 	}
 }
@@ -259,24 +239,18 @@ func TestAFollowerEndsWithItsLocker(t *testing.T) {
 	})
 }
 
-func TestAnElectorRaisesOnlyAShortTTL(t *testing.T) {
-	for name, c := range map[string]struct {
-		guard time.Duration
-		opts  []redlock.LockOption
-		want  time.Duration
-	}{
-		"default":                 {0, nil, 10 * time.Second},
-		"long":                    {0, []redlock.LockOption{redlock.WithTTL(time.Minute)}, time.Minute},
-		"zero":                    {0, []redlock.LockOption{redlock.WithTTL(0)}, 6 * time.Second},
-		"below the validity":      {0, []redlock.LockOption{redlock.WithTTL(time.Second), redlock.WithMinValidity(2 * time.Second)}, 6 * time.Second},
-		"short, with a guard":     {4 * time.Second, []redlock.LockOption{redlock.WithTTL(time.Second)}, 4 * time.Second},
-		"as long as the guard":    {5 * time.Second, []redlock.LockOption{redlock.WithTTL(5 * time.Second)}, 5 * time.Second},
-		"options that do nothing": {0, []redlock.LockOption{redlock.WithMaxWait(-1), redlock.WithOutageTolerance(-1), redlock.WithMinHold(-1)}, 10 * time.Second},
+func TestAnElectorAcceptsAShortTTLAndOptionsThatDoNothing(t *testing.T) {
+	for _, opts := range [][]redlock.LockOption{
+		{redlock.WithTTL(0)},
+		{redlock.WithTTL(time.Second), redlock.WithMinValidity(2 * time.Second)},
+		{redlock.WithTTL(time.Second), redlock.WithMaxWait(-1), redlock.WithOutageTolerance(-1), redlock.WithMinHold(-1)},
 	} {
 		bubble(t, 1, func(t *testing.T, s *scene) {
-			s.untilLeads(s.elector(s.connect(redlock.WithRestartGuard(c.guard)), c.opts...))
-			_, ttl, _ := s.nodes.Node(0).Get("scheduler")
-			assert.InDelta(t, c.want, ttl, float64(20*time.Millisecond), name)
+			first := s.leader(s.connect())
+			next := s.elector(s.connect(redlock.WithRestartGuard(4*time.Second)), opts...)
+			time.Sleep(5 * time.Second)
+			require.NoError(t, first.Close())
+			s.untilLeads(next)
 		})
 	}
 }

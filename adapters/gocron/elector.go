@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -16,27 +17,23 @@ import (
 // It is safe for concurrent use.
 //
 // The other replicas are followers. They wait in the lock's queue, so one of them takes over a few
-// round trips after the leader has released the lock. A job that is due in that moment is skipped,
-// and the new leader logs a warning.
+// round trips after the leader has released the lock.
 //
 // After a leader has crashed, nobody leads until its lock has expired ([redlock.WithTTL]). The
-// followers cannot tell that from a living leader, so most runs in that time are skipped silently.
+// other replicas cannot tell that from a living leader, so runs in that time are skipped silently.
 type Elector struct {
-	settings  settings
-	name      string
-	stop      context.CancelFunc
-	stopped   chan struct{} // It is closed when the campaign has ended.
-	decided   chan struct{} // It is closed when the first election is over.
-	admitted  chan struct{} // It tells the campaign that IsLeader has let a job run.
-	firstEnds time.Time     // It is the deadline of the first election.
-	doubtEnds time.Time     // Only the campaign uses it; see mayHaveLeftKeys.
+	settings settings
+	name     string
+	stop     context.CancelFunc
+	stopped  chan struct{} // It is closed when the campaign has ended.
+	decided  chan struct{} // It is closed when the first election is over.
+	admitted chan struct{} // It tells the campaign that IsLeader has let a job run.
 
-	mu         sync.Mutex    // It guards what follows, and the closing of decided.
-	term       *redlock.Lock // It is nil unless this replica leads.
-	refusal    error         // It says why term is nil.
-	lastRun    time.Time     // It is when IsLeader last let a job run.
-	lastSkip   time.Time     // It is when IsLeader last returned ErrTaken, or zero after a win.
-	leaderSeen time.Time     // It is when an inspection last showed a leader.
+	mu       sync.Mutex    // It guards what follows, and the closing of decided.
+	term     *redlock.Lock // It is nil unless this replica leads.
+	refusal  error         // It says why term is nil.
+	lastRun  time.Time     // It is when IsLeader last let a job run.
+	lastSkip time.Time     // It is when IsLeader last left a job to another leader.
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -49,9 +46,8 @@ var _ gocron.Elector = (*Elector)(nil)
 // successor whose clock is behind does not repeat that run. Runs that are due meanwhile are
 // skipped, so keep it short: twice the largest difference between the clocks, and at least 500 ms.
 //
-// A crash must not end that hold either, and a lock is renewed when two thirds of its TTL are left.
-// So a TTL below 1.5 times minHold is raised to that. If a guard is too short for such a TTL, it is
-// raised only to minHold, and the lock is also renewed just after each run has started.
+// If its lock would not last for that long after a crash, the leader renews it as a run starts. A
+// crash before that renewal has arrived can cut the hold to two thirds.
 //
 // NewElector returns [redlock.ErrConfig] if an argument makes no sense.
 func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts ...Option) (*Elector, error) {
@@ -59,10 +55,11 @@ func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts
 	if err != nil {
 		return nil, err
 	}
-	s.lockOptions = s.leadershipOptions(name)
+	// An election must end during a guard's pause, so that IsLeader can report the pause.
+	s.lockOptions = append(s.lockOptions, redlock.WithWaitForGuard(false), compat.WithLeastTTL(minHold), redlock.WithOutageTolerance(s.wait()))
 	ctx, stop := context.WithCancel(context.Background())
 	e := &Elector{
-		settings: s, name: name, stop: stop, firstEnds: time.Now().Add(s.wait()),
+		settings: s, name: name, stop: stop,
 		stopped: make(chan struct{}), decided: make(chan struct{}), admitted: make(chan struct{}, 1),
 	}
 	go e.campaign(ctx)
@@ -73,8 +70,7 @@ func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts
 // [redlock.ErrClosed] after Close. Any other error says why no leader is known.
 //
 // It sends nothing, and waits only for the first election, so that a job that starts with the
-// scheduler is not skipped on all replicas. A follower answers from what it last saw on the nodes,
-// which it inspects four times per minimum hold, and at least once a second.
+// scheduler is not skipped on all replicas.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	select {
 	case <-e.decided:
@@ -97,19 +93,40 @@ func (e *Elector) Close() error {
 	return nil
 }
 
-// campaign alternates between elections and terms. Unlike leader.Run, it tells a follower from a
-// replica that cannot reach the nodes.
+// campaign holds one election after another. Unlike leader.Run, it learns how each has ended, which
+// tells a follower from a replica that cannot reach the nodes.
 func (e *Elector) campaign(ctx context.Context) {
 	defer close(e.stopped)
 	defer e.set(nil, redlock.ErrClosed)
 	s := &e.settings
 	for {
-		err := s.locker.DoWith(ctx, e.elect, e.lead, s.lockOptions...)
+		err := s.locker.DoWith(ctx, e.elect, e.lead)
 		// A term ends without an error only if the Elector or the redlock.Locker is shutting down.
-		if err == nil || isShutdown(ctx, err) {
+		if err == nil || ctx.Err() != nil || errors.Is(err, redlock.ErrClosed) {
 			return
 		}
 		e.set(nil, err)
+		select {
+		case <-time.After(s.wait() / 2):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// elect returns the lock, or why no leader is known. A waiter in the queue cannot tell a leader from
+// split votes or an outage, and the caller of a job is not woken. So it is each of them in turn.
+func (e *Elector) elect(ctx context.Context, _ ...redlock.LockOption) (*redlock.Lock, error) {
+	s := &e.settings
+	for {
+		term, err := s.locker.Acquire(ctx, e.name, s.jobOptions()...)
+		if !errors.Is(err, redlock.ErrTaken) {
+			return term, err
+		}
+		e.set(nil, err)
+		if term, err = s.locker.Acquire(ctx, e.name, s.lockOptions...); err == nil {
+			return term, nil
+		}
 	}
 }
 
@@ -132,42 +149,24 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 	if loss != nil {
 		s.logger.Error("leadership lost: running jobs go on, and another replica may start them too", "name", e.name, "reason", loss)
 	}
-	// WithMinHold would count from the election. The keys of a lock that has ended, as after
-	// WithMaxHold, may still keep others out, so their release waits for the hold as well.
+	// The keys of a lock that has ended, as after WithMaxHold, may still keep others out.
 	time.Sleep(time.Until(lastRun.Add(s.minHold)))
-	return nil // DoWith reports a loss.
+	// The release of a job's lock would leave the keys for one more wait.
+	_ = term.Release(context.WithoutCancel(ctx)) // DoWith reports the outcome.
+	compat.Discard(s.locker, e.name, term.Token(), s.minHold, compat.Rules{})
+	return nil
 }
 
-// warnOfSkippedRun logs if this replica, which has just won, left a job to a leader that was gone.
-//
-// A leader that had run the job would have kept the lock for the minimum hold, and the clocks differ
-// by half of that at most. So this replica would have seen the lock again, and not won so soon.
+// warnOfSkippedRun logs if this replica, which has just won, left a job to a leader that was gone. A
+// leader that had run the job would have kept the lock for the minimum hold, and the clocks differ by
+// half of that at most.
 func (e *Elector) warnOfSkippedRun() {
 	e.mu.Lock()
-	skipped, seen := e.lastSkip, e.leaderSeen
-	e.lastSkip = time.Time{}
+	skipped := e.lastSkip
 	e.mu.Unlock()
-	if skipped.After(seen) || time.Since(skipped) < e.settings.minHold/2 {
+	if time.Since(skipped) < e.settings.minHold/2 {
 		e.settings.logger.Warn("job probably skipped on all replicas: it was due while the leader changed", "name", e.name, "due", skipped)
 	}
-}
-
-// isDecided reports whether the first election is over.
-func (e *Elector) isDecided() bool {
-	select {
-	case <-e.decided:
-		return true
-	default:
-		return false
-	}
-}
-
-// setFollower makes IsLeader answer that another replica leads, as the nodes showed at seen.
-func (e *Elector) setFollower(seen time.Time) {
-	e.mu.Lock()
-	e.leaderSeen = seen
-	e.mu.Unlock()
-	e.set(nil, redlock.ErrTaken)
 }
 
 // set changes what IsLeader answers, and returns when it last let a job run.

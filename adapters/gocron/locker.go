@@ -40,7 +40,7 @@ func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	s := &l.settings
 	l.warnIfDueTooSoon(ctx, job)
-	lock, err := s.locker.Acquire(ctx, job, s.lockOptions...)
+	lock, err := s.locker.Acquire(ctx, job, s.jobOptions()...)
 	if err != nil {
 		// gocron cancels ctx when it shuts down or removes the job, which is no failure.
 		if !errors.Is(err, redlock.ErrTaken) && ctx.Err() == nil {

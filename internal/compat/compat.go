@@ -25,6 +25,11 @@ func WithRules(r Rules) redlock.LockOption {
 // They fail with ErrTaken only if another caller has the lock. Other options go between the two.
 func Once(window time.Duration) (first, last redlock.LockOption) { return config.Once(window) }
 
+// WithLeastTTL raises a shorter TTL to ttl.
+func WithLeastTTL(ttl time.Duration) redlock.LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.TTL = max(c.TTL, (ttl + time.Millisecond - 1).Truncate(time.Millisecond)) })
+}
+
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.
 func WithEvenNodes() redlock.Option {
 	return config.Func(func(c *config.Locker) { c.EvenNodes = true })
