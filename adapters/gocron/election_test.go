@@ -102,7 +102,8 @@ func TestAJobThatThePredecessorRanIsNotLogged(t *testing.T) {
 		time.Sleep(1900 * time.Millisecond) // The follower's clock is behind.
 		require.ErrorIs(t, follower.IsLeader(t.Context()), redlock.ErrTaken)
 		require.NoError(t, leader.Close())
-		s.untilLeads(follower)
+		time.Sleep(time.Second)
+		require.NoError(t, follower.IsLeader(t.Context()))
 		assert.Empty(t, s.logged())
 	})
 }
