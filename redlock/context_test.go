@@ -24,14 +24,8 @@ func requireEnded(t *testing.T, err error, ctx context.Context) { //nolint:reviv
 	requireShape(t, err)
 	require.ErrorIs(t, err, ctx.Err())
 	require.ErrorIs(t, err, context.Cause(ctx))
-	switch cause := context.Cause(ctx); cause {
-	case context.Canceled: //nolint:errorlint // Any other cause has a text of its own.
-		require.ErrorContains(t, err, "redlock: canceled; ")
-	case context.DeadlineExceeded:
-		require.Regexp(t, "timed out|waited|wait was over", err.Error())
-	default:
-		require.ErrorContains(t, err, strings.TrimPrefix(cause.Error(), "redlock: "))
-	}
+	require.ErrorContains(t, err, ctx.Err().Error())
+	require.ErrorContains(t, err, strings.TrimPrefix(context.Cause(ctx).Error(), "redlock: "))
 }
 
 func TestAnEndedContextSendsNothing(t *testing.T) {

@@ -69,6 +69,8 @@ type QuorumError struct {
 	Outcome error  // one of the sentinels above, usually of the last complete attempt; nil if nothing is known
 	Detail  string // more of it, for people; may be empty
 	Ended   error  // why the caller's context ended, if that ended the operation
+
+	maxWaitOver bool // Ended is the deadline of [WithMaxWait], and not that of the caller's context
 }
 
 // Unwrap returns the outcome, the context's error and cause, and the node errors.

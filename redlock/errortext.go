@@ -44,19 +44,17 @@ func (e *QuorumError) causes() string {
 
 // interruption says why the context has ended. A deadline is no cause if a better one is known.
 func (e *QuorumError) interruption() string {
-	switch e.Ended {
-	case nil:
+	switch {
+	case e.Ended == nil, e.onlyTimedOut() && e.Outcome != nil:
 		return ""
-	case context.Canceled: //nolint:errorlint // Any other error has a cause, and a text of its own.
-		return "canceled"
-	case context.DeadlineExceeded:
-		if e.Outcome != nil {
-			return ""
-		}
+	case e.onlyTimedOut() && e.maxWaitOver:
 		return "timed out"
 	}
 	return errtext.Of(e.Ended)
 }
+
+// onlyTimedOut reports whether a deadline has passed that has no cause with a text of its own.
+func (e *QuorumError) onlyTimedOut() bool { return e.Ended == context.DeadlineExceeded } //nolint:errorlint // see above
 
 func (e *QuorumError) holders() string {
 	names, verb := e.Held, " is "
@@ -133,6 +131,9 @@ func (e *QuorumError) figures() string {
 	plainlyHeld := errors.Is(e.Outcome, ErrTaken) && e.Granted+e.Failed == 0
 	if len(e.Nodes) > 1 && counts != nil && !plainlyHeld {
 		votes = fmt.Sprintf("%d of %d nodes needed: %s", e.Quorum, len(e.Nodes), strings.Join(counts, ", "))
+	}
+	if e.onlyTimedOut() && e.Outcome != nil && !e.maxWaitOver { // Programs look for these words.
+		return clauses(waited, votes, e.Ended.Error())
 	}
 	return clauses(waited, votes)
 }

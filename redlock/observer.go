@@ -149,7 +149,9 @@ func (l *Locker) observe(ctx context.Context, observe func(context.Context, any)
 func (l *Locker) handOut(k *Lock, t *target, m *miss) (*Lock, error) {
 	var err error
 	if m != nil {
-		err = m.after(l.now() - t.asked).err()
+		m = m.after(l.now() - t.asked)
+		m.maxWaitOver = m.Ended != nil && t.caller.Err() == nil
+		err = m.err()
 	}
 	if len(l.config.Observers) > 0 {
 		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}

@@ -50,12 +50,17 @@ func defaults() config.Locker {
 }
 
 // WithTTL sets when the keys expire if nobody renews or releases the lock: for how long others are kept out if the holder
-// dies. The holder can rely on it for less: 8.4 s by default ([Lock.Validity]). Default 10 s. A whole number of milliseconds,
-// from 10 ms to 366 days.
+// dies. The holder can rely on it for less: 8.4 s by default ([Lock.Validity]). Default 10 s. It is cut off to whole
+// milliseconds, and must be from 10 ms to 366 days.
 //
 // Shorter means a crashed holder blocks others for less time; but everything that can delay the holder — a garbage
 // collection, a slow network, a paused machine — counts against it.
-func WithTTL(d time.Duration) LockOption { return config.LockFunc(func(c *config.Lock) { c.TTL = d }) }
+func WithTTL(d time.Duration) LockOption {
+	if d > time.Millisecond { // An error should show a number whose unit is missing.
+		d = d.Truncate(time.Millisecond)
+	}
+	return config.LockFunc(func(c *config.Lock) { c.TTL = d })
+}
 
 // WithDriftFactor sets by what fraction the clocks of nodes and client may run at different rates. TTL × factor + 2
 // ms is taken off the validity. Default 0.16. At least 0 and below 1. With a factor below the true difference two

@@ -43,7 +43,7 @@ func TestLockOptionsThatMakeNoSenseAreRefused(t *testing.T) {
 		{[]redlock.LockOption{redlock.WithTTL(9 * time.Millisecond)}, []string{"WithTTL(9ms)", "10ms"}},
 		{[]redlock.LockOption{redlock.WithTTL(366*24*time.Hour + time.Millisecond)}, []string{"WithTTL(8784h0m0.001s)"}},
 		{[]redlock.LockOption{redlock.WithTTL(math.MaxInt64)}, []string{"WithTTL("}},
-		{[]redlock.LockOption{redlock.WithTTL(time.Second + time.Microsecond)}, []string{"WithTTL(1.000001s)", "whole number of milliseconds"}},
+		{[]redlock.LockOption{redlock.WithTTL(30)}, []string{"WithTTL(30ns)"}},
 		{[]redlock.LockOption{redlock.WithDriftFactor(-0.01)}, []string{"WithDriftFactor(-0.01)"}},
 		{[]redlock.LockOption{redlock.WithDriftFactor(1)}, []string{"WithDriftFactor(1)"}},
 		{[]redlock.LockOption{redlock.WithDriftFactor(math.NaN())}, []string{"WithDriftFactor(NaN)"}},
@@ -463,5 +463,14 @@ func TestTheRestartGuardKeepsAFreshNodeFromGranting(t *testing.T) {
 		require.ErrorIs(t, err, pool.ErrRestarted, "others' clocks may be slower")
 		time.Sleep(30 * time.Second / 4)
 		acquired(t, l, "other")
+	})
+}
+
+func TestAComputedTTLIsCutOffToMilliseconds(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		acquired(t, newLocker(t, c), job, redlock.WithTTL(100*time.Second/3))
+		_, ttl, _ := c.Node(0).Get(job)
+		require.Equal(t, 33333*time.Millisecond, ttl)
 	})
 }

@@ -77,6 +77,10 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 	if m := s.seeker.selfWait(ctx); m != nil {
 		return nil, m
 	}
+	try := s.seeker.try
+	if caller := ctx; s.config.Compat.FinishAttempts {
+		try = func(context.Context) (*Lock, *miss) { return s.seeker.try(caller) }
+	}
 	if s.config.MaxWait < config.Unlimited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.config.MaxWait)
@@ -86,7 +90,7 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 	defer func() { s.seeker.leave(won) }()
 	s.seeker.begin(ctx)
 	for attempt := 1; ; attempt++ {
-		k, m := s.compete(ctx)
+		k, m := s.compete(ctx, try)
 		switch {
 		case k != nil:
 			s.locker.pacer.reachedQuorum()
@@ -115,7 +119,7 @@ func (s *search) wait(ctx context.Context) (won *Lock, _ *miss) {
 }
 
 // compete makes an attempt when there is room for one. It returns nothing if the wait is over first.
-func (s *search) compete(ctx context.Context) (*Lock, *miss) {
+func (s *search) compete(ctx context.Context, try func(context.Context) (*Lock, *miss)) (*Lock, *miss) {
 	l := s.locker
 	if s.isOver(ctx) {
 		return nil, nil
@@ -124,7 +128,7 @@ func (s *search) compete(ctx context.Context) (*Lock, *miss) {
 	if s.tolerates = s.config.OutageTolerance; s.last != nil && s.last.isOutage() {
 		s.tolerates = s.tolerance()
 	}
-	return l.whenAdmitted(ctx, s.seeker.try)
+	return l.whenAdmitted(ctx, try)
 }
 
 // whenAdmitted makes an attempt when fewer than maxCompeting are in flight. It returns nothing if ctx

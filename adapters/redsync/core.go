@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
-	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -96,7 +95,7 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 		}
 		nodes[i].RestartGuard = 0 // does not count; see [redis.Pool]
 	}
-	opts = append([]redlock.Option{compat.WithEvenNodes()}, opts...)
+	opts = append(defaultOptions(opts), opts...)
 	var locker *redlock.Locker
 	var err error
 	if addrs, ok := addressesOf(pools); ok {

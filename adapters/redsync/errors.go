@@ -1,17 +1,18 @@
 package redsync
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	redigo "github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// ErrFailed is returned by Lock and TryLock when they have not got the lock for
-// a reason that is no node's: the context ended, a quorum granted too late, or
-// there was nothing to try.
+// ErrFailed is returned by Lock and TryLock when they have not got the lock for a reason that is no
+// node's: the context ended before the last try, a quorum granted too late, or there was nothing to try.
 var ErrFailed = errors.New("redsync: failed to acquire lock")
 
 // ErrExtendFailed is returned by Extend when the lock had ended before, though the nodes still have it, or when its
@@ -73,33 +74,69 @@ func (a answer) Unwrap() error { return a.reply }
 // RedisError marks the errors of nodes.
 func (answer) RedisError() {}
 
-// votes returns what the nodes have said to an operation that failed, in the errors of this package, and what only those
-// have said that failed; nil if that explains nothing.
-func votes(err error) (all, broken error) {
-	var failed *redlock.QuorumError
-	if !errors.As(err, &failed) || failed.Outcome == nil { // a lock that has ended also shows the votes of its last renewal
-		return nil, nil
+// lockError returns the error of a last try on so many nodes.
+func lockError(err error, nodes int) error {
+	if said := votesIn(err, nodes).err(); said != nil {
+		return said
 	}
-	var taken []int
-	var refused []error
-	pending := 0
-	for i := range failed.Nodes {
-		switch node := &failed.Nodes[i]; node.Vote {
+	if errors.Is(err, redlock.ErrTaken) || errors.Is(err, redlock.ErrNoQuorum) {
+		return fmt.Errorf("%w: %w", ErrFailed, err)
+	}
+	return err // no matter of votes
+}
+
+// votes is what the nodes have said to an operation that failed.
+type votes struct {
+	refused  []int
+	held     bool  // they are enough to say that others hold the lock
+	failures error // a *RedisError for each node that has failed, or was waited for in vain
+}
+
+// votesIn returns the votes of so many nodes in an error of the core.
+func votesIn(err error, nodes int) (v votes) {
+	var failed *redlock.QuorumError
+	// A lock that has ended also shows the votes of its last renewal, without an outcome.
+	if !errors.As(err, &failed) || failed.Outcome == nil && failed.Ended == nil {
+		return v
+	}
+	var pending []int
+	var failures []error
+	for i := range nodes {
+		var node redlock.NodeError // It is pending if nothing was sent.
+		if i < len(failed.Nodes) {
+			node = failed.Nodes[i]
+		}
+		switch node.Vote {
 		case redlock.VoteGranted:
 		case redlock.VotePending:
-			pending++
+			pending = append(pending, i)
 		case redlock.VoteRefused:
-			taken = append(taken, i)
-			refused = append(refused, &ErrNodeTaken{i})
+			v.refused = append(v.refused, i)
 		case redlock.VoteFailed, redlock.VoteUnknown:
-			broken = errors.Join(broken, nodeError(i, node.Err))
+			failures = append(failures, nodeError(i, node.Err))
 		}
 	}
 	// The outcome may have been certain before a quorum had refused.
-	held := len(taken) > 0 && len(taken)+pending >= failed.Quorum &&
-		(errors.Is(failed, redlock.ErrTaken) || errors.Is(failed, redlock.ErrLost))
-	if held {
-		return &ErrTaken{taken}, broken // by itself: programs assert the type
+	v.held = len(v.refused) > 0 && len(v.refused)+len(pending) >= failed.Quorum &&
+		(errors.Is(failed.Outcome, redlock.ErrTaken) || errors.Is(failed.Outcome, redlock.ErrLost))
+	// A node that has not replied yet is to blame only if a quorum has depended on it.
+	if failed.Ended != nil || failed.Granted < failed.Quorum && failed.Granted+len(pending) >= failed.Quorum {
+		for _, i := range pending {
+			failures = append(failures, &RedisError{i, cmp.Or(failed.Ended, pool.ErrTimeout)})
+		}
 	}
-	return errors.Join(append(refused, broken)...), broken
+	v.failures = errors.Join(failures...)
+	return v
+}
+
+// err returns the votes as redsync does, or nil if they explain nothing.
+func (v votes) err() error {
+	if v.held {
+		return &ErrTaken{v.refused} // by itself: programs assert the type
+	}
+	var all []error
+	for _, i := range v.refused {
+		all = append(all, &ErrNodeTaken{i})
+	}
+	return errors.Join(append(all, v.failures)...)
 }

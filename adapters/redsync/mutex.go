@@ -1,11 +1,11 @@
 package redsync
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"slices"
 	"sync"
@@ -14,19 +14,9 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/compat"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
-)
-
-const (
-	// minDelay keeps Lock from asking the nodes without a pause.
-	minDelay = time.Millisecond
-	// minTimeout is how long a try may take however short the expiry is: long
-	// enough for connecting.
-	minTimeout = 50 * time.Millisecond
-	// stretch is for how long Lock calls the delay function in advance: not for
-	// all tries, for some programs say WithTries(math.MaxInt).
-	stretch = time.Minute
 )
 
 // A Mutex is a lock on a quorum of nodes. It is safe for concurrent use, but
@@ -38,9 +28,10 @@ type Mutex struct {
 	expiry  time.Duration
 
 	tries         int
+	delay         delayRange // unless there is a delayFunc
 	delayFunc     DelayFunc
 	driftFactor   float64
-	timeoutFactor float64
+	timeoutFactor float64                // 1 or more: no limit
 	genValueFunc  func() (string, error) // nil: tokens of the core's own
 	setNXOnExtend bool
 
@@ -78,98 +69,6 @@ func (m *Mutex) Until() time.Time {
 	return m.until
 }
 
-// TryLock is [Mutex.TryLockContext] without a context.
-func (m *Mutex) TryLock() error { return m.TryLockContext(context.Background()) }
-
-// TryLockContext tries once to lock m. It returns what LockContext does.
-func (m *Mutex) TryLockContext(ctx context.Context) error { return m.lockContext(ctx, 1) }
-
-// Lock is [Mutex.LockContext] without a context.
-func (m *Mutex) Lock() error { return m.LockContext(context.Background()) }
-
-// LockContext locks m, trying for as long as [WithTries] and the delays say.
-//
-// If others hold the lock it returns *[ErrTaken], or if no quorum refused,
-// *[ErrNodeTaken] and *[RedisError] for each node. It returns [ErrFailed]
-// together with the context's error and cause if ctx ended, and [ErrFailed] if a
-// quorum granted too late; [redlock.ErrConfig] if the name or an option makes no sense.
-func (m *Mutex) LockContext(ctx context.Context) error { return m.lockContext(ctx, m.tries) }
-
-func (m *Mutex) lockContext(ctx context.Context, tries int) error {
-	if tries < 1 {
-		return ErrFailed
-	}
-	locker, options, err := m.begin()
-	if err != nil {
-		return err
-	}
-	defer runtime.KeepAlive(m) // see newRedsync
-	m.trying.Add(1)
-	defer m.trying.Add(-1)
-	ctx = orBackground(ctx)
-	for made := 1; made < tries; {
-		d := m.delays(made, tries-made)
-		k, err := acquire(ctx, locker, m.name, d, options)
-		if !errors.Is(err, errOver) {
-			return m.locked(ctx, k, err)
-		}
-		made += d.count
-	}
-	k, err := locker.TryAcquire(ctx, m.name, options...)
-	return m.locked(ctx, k, err)
-}
-
-// delays are some of the delays between tries.
-type delays struct {
-	count                    int
-	total, shortest, longest time.Duration
-}
-
-// delays returns the delays that follow after so many tries, up to the number
-// that is left, but no more of them than fill a stretch.
-func (m *Mutex) delays(made, left int) delays {
-	d := delays{shortest: math.MaxInt64}
-	for d.count < left && d.total < stretch {
-		delay := max(m.delayFunc(made+d.count), minDelay)
-		d.count++
-		d.total += min(delay, math.MaxInt64-d.total)
-		d.shortest, d.longest = min(d.shortest, delay), max(d.longest, delay)
-	}
-	return d
-}
-
-// errOver says that the delays are over.
-var errOver = errors.New("delays are over")
-
-// acquire waits for the lock for as long as the delays. It may return errOver,
-// also together with the end of ctx.
-func acquire(ctx context.Context, locker *redlock.Locker, name string, d delays, options []redlock.LockOption) (*redlock.Lock, error) {
-	// Delays shorter than a try must not cut the first one short.
-	ctx, cancel := context.WithTimeoutCause(ctx, max(d.total, minTimeout), errOver)
-	defer cancel()
-	return locker.Acquire(ctx, name, append(slices.Clip(options),
-		redlock.WithRetryDelay(d.shortest, d.longest), redlock.WithOutageTolerance(math.MaxInt64))...)
-}
-
-// locked takes the outcome of locking.
-func (m *Mutex) locked(ctx context.Context, k *redlock.Lock, err error) error {
-	if err == nil {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.holdLocked(k)
-		return nil
-	}
-	if ctx.Err() == nil {
-		if !errors.Is(err, redlock.ErrTaken) && !errors.Is(err, redlock.ErrNoQuorum) {
-			return err // no matter of votes
-		}
-		if said, _ := votes(err); said != nil {
-			return said
-		}
-	}
-	return fmt.Errorf("%w: %w", ErrFailed, err)
-}
-
 // holdLocked makes the lock that of the mutex.
 func (m *Mutex) holdLocked(k *redlock.Lock) {
 	m.lock, m.ended = k, false
@@ -183,23 +82,39 @@ func (m *Mutex) Unlock() (bool, error) { return m.UnlockContext(context.Backgrou
 // until then. ctx bounds only the waiting: the lock is deleted even if it has
 // ended.
 //
-// It returns [ErrLockAlreadyExpired] if no quorum had the lock any more, joined with
-// *[RedisError] for each node that failed; what is left of it is deleted all the
-// same. If too few nodes answered it returns those alone; the lock is still
-// deleted where that is possible, on nodes that come back within the expiry, too,
-// unless [WithGenValueFunc] was given. Unlock may be called again, to find out.
+// If no quorum had the lock any more, it returns *[ErrTaken] if others have it by now, and otherwise
+// [ErrLockAlreadyExpired], joined with *[ErrNodeTaken] and *[RedisError] for single nodes. What is left
+// of the lock is deleted all the same.
+//
+// If too few nodes reply it retries for three seconds, and then returns their errors. The lock is
+// still deleted on nodes that come back within the expiry, and Unlock may be called again to find
+// out. Nothing is retried with [WithGenValueFunc].
 func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 	m.mu.Lock()
 	k, value := m.lock, m.value.Reveal()
 	m.lock, m.ended = nil, true
 	m.mu.Unlock()
-	ok, err := m.unlocked(m.unlock(orBackground(ctx), k, value))
+	defer runtime.KeepAlive(m)
+	ctx = orBackground(ctx)
+	unlock := func() error { return m.unlock(ctx, k, value) }
+	var err error
+	if m.genValueFunc == nil {
+		err = persist(ctx, unlock)
+	} else { // A value that comes again may be the next lock's.
+		err = unlock()
+	}
+	switch {
+	case err == nil:
+		return true, nil
+	case errors.Is(err, redlock.ErrLost):
+		return false, m.whyGone(ctx, value)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !ok && m.ended && m.value.Reveal() == value && !errors.Is(err, ErrLockAlreadyExpired) {
+	if m.ended && m.value.Reveal() == value {
 		m.lock = k // the next Unlock asks what became of it
 	}
-	return ok, err
+	return false, m.failedNodes(err)
 }
 
 func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error {
@@ -215,6 +130,11 @@ func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error
 	case ctx.Err() != nil || errors.Is(err, redlock.ErrLost) || errors.Is(err, redlock.ErrNoQuorum):
 		m.discard(value) // in the background
 	}
+	if errors.Is(err, redlock.ErrNoQuorum) { // The release is only sent: the nodes have had their time.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
 	if k != nil && (err != nil || m.genValueFunc == nil) { // its commands may have been delayed, and then need cleaning up
 		switch left := k.Release(ctx); {
 		case errors.Is(err, redlock.ErrClosed):
@@ -226,18 +146,34 @@ func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error
 	return err
 }
 
-func (m *Mutex) unlocked(err error) (bool, error) {
-	switch _, said := votes(err); {
-	case err == nil:
-		return true, nil
-	case errors.Is(err, redlock.ErrLost) && said == nil:
-		return false, ErrLockAlreadyExpired // by itself: programs compare
-	case errors.Is(err, redlock.ErrLost):
-		return false, errors.Join(ErrLockAlreadyExpired, said)
-	case errors.Is(err, redlock.ErrNoQuorum) && said != nil:
-		return false, said
+// whyGone returns the error of Unlock for a lock that no quorum has. The reply to a release does not
+// tell a missing key from another's, so it asks the nodes.
+func (m *Mutex) whyGone(ctx context.Context, value string) error {
+	status, err := m.inspect(ctx, nil)
+	if err != nil {
+		return ErrLockAlreadyExpired
 	}
-	return false, err
+	var taken []int
+	all := []error{ErrLockAlreadyExpired}
+	for i, n := range status.Nodes {
+		if n.Err != nil {
+			all = append(all, nodeError(i, n.Err))
+		} else if n.Token() != "" && n.Token() != value {
+			taken, all = append(taken, i), append(all, &ErrNodeTaken{i})
+		}
+	}
+	switch {
+	case len(taken) >= status.Quorum:
+		return &ErrTaken{taken}
+	case len(all) == 1:
+		return ErrLockAlreadyExpired // by itself: programs compare
+	}
+	return errors.Join(all...)
+}
+
+// failedNodes returns a *[RedisError] for each node that is to blame for err, or else err itself.
+func (m *Mutex) failedNodes(err error) error {
+	return cmp.Or(votesIn(err, m.redsync.nodes()).failures, err)
 }
 
 // Extend is [Mutex.ExtendContext] without a context.
@@ -273,7 +209,7 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 		}
 		return true, nil
 	}
-	if said, _ := votes(err); said != nil {
+	if said := votesIn(err, m.redsync.nodes()).err(); said != nil {
 		return false, said
 	}
 	if errors.Is(err, redlock.ErrLost) {
@@ -284,10 +220,10 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 	return false, fmt.Errorf("%w: %w", ErrExtendFailed, err)
 }
 
-// persist tries again if too few nodes reply, for as long as go-redis waits for a reply. Programs rely on it that an
-// outage of a moment ends no lock.
+// persist tries again if too few nodes reply, in place of the retries of go-redis. Programs rely on it
+// that an outage of a moment ends no lock, and fails no Unlock.
 func persist(ctx context.Context, try func() error) error {
-	for enough := time.After(3 * time.Second); ; {
+	for enough := time.After(replyTimeout); ; {
 		err := try()
 		if !errors.Is(err, redlock.ErrNoQuorum) {
 			return err
@@ -327,7 +263,11 @@ func (m *Mutex) ValidContext(ctx context.Context) (bool, error) {
 // inspect returns what the nodes have. Lock returns with a quorum, so the acquisition of k may still
 // be queued for another node, where an inspection overtakes it. Then inspect asks again,
 // a few times at most: on a busy Locker, the queued calls may be those of other locks.
-func (m *Mutex) inspect(ctx context.Context, locker *redlock.Locker, k *redlock.Lock) (*admin.Status, error) {
+func (m *Mutex) inspect(ctx context.Context, k *redlock.Lock) (*admin.Status, error) {
+	locker, err := m.redsync.start()
+	if err != nil {
+		return nil, err
+	}
 	const tries = 10
 	for try := 1; ; try++ {
 		before := locker.Nodes()
@@ -348,13 +288,9 @@ func (m *Mutex) inspect(ctx context.Context, locker *redlock.Locker, k *redlock.
 
 // ask asks all nodes whether they have the value. k is the lock that is held with it, or nil.
 func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, error) {
-	locker, err := m.redsync.start()
+	status, err := m.inspect(ctx, k)
 	if err != nil {
-		return false, err
-	}
-	status, err := m.inspect(ctx, locker, k)
-	if err != nil {
-		return false, err
+		return false, m.failedNodes(err)
 	}
 	said := &redlock.QuorumError{Quorum: status.Quorum, Outcome: redlock.ErrLost}
 	for _, n := range status.Nodes {
@@ -368,8 +304,7 @@ func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, e
 		}
 		said.Nodes = append(said.Nodes, redlock.NodeError{Vote: vote, Err: n.Err})
 	}
-	err, _ = votes(said)
-	return said.Granted >= said.Quorum, err
+	return said.Granted >= said.Quorum, votesIn(said, len(said.Nodes)).err()
 }
 
 // resume returns the lock that is held under a value. That it had to be
@@ -405,14 +340,14 @@ func (m *Mutex) begin() (*redlock.Locker, []redlock.LockOption, error) {
 	options := []redlock.LockOption{
 		redlock.WithTTL(ttl),
 		redlock.WithDriftFactor(m.driftFactor),
-		redlock.WithMinValidity(m.minValidity(ttl)),
+		redlock.WithMinValidity(m.minValidity(locker, ttl)),
 		compat.WithRules(m.like()),
 	}
 	return locker, options, nil
 }
 
 func (m *Mutex) like() compat.Rules {
-	like := compat.Rules{NoRefill: !m.setNXOnExtend, SteadyDelay: true}
+	like := compat.Rules{NoRefill: !m.setNXOnExtend, SteadyDelay: true, FinishAttempts: true}
 	if m.genValueFunc != nil {
 		like.DrawToken = m.draw
 	}
@@ -433,14 +368,23 @@ func (m *Mutex) draw() (string, error) {
 	return value, err
 }
 
-// minValidity returns what is left of the lock after a try that took as long as
-// it may.
-func (m *Mutex) minValidity(ttl time.Duration) time.Duration {
+// minValidity returns what is left of the lock after a try that took as long as it may.
+func (m *Mutex) minValidity(locker *redlock.Locker, ttl time.Duration) time.Duration {
 	if m.timeoutFactor >= 1 {
 		return 0
 	}
 	timeout := max(time.Duration(float64(ttl)*m.timeoutFactor), minTimeout)
+	if !hasConnected(locker) { // The program's own client would usually be connected by now.
+		timeout *= connectingTrips
+	}
 	return max(ttl-clock.Drift(ttl, m.driftFactor)-timeout, 0)
+}
+
+// hasConnected reports whether the Locker has ever had a connection to most nodes.
+func hasConnected(locker *redlock.Locker) bool {
+	nodes := locker.Nodes()
+	all := len(nodes)
+	return len(slices.DeleteFunc(nodes, func(n pool.Stat) bool { return n.Connects == 0 })) > all/2
 }
 
 func orBackground(ctx context.Context) context.Context {

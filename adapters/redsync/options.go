@@ -4,7 +4,26 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/compat"
+	"github.com/redquorum/go-redlock/redlock"
 )
+
+const (
+	// replyTimeout is how long a node may take to reply. It is the usual read timeout of go-redis.
+	replyTimeout = 3 * time.Second
+	// minTimeout is how long a try may take, however small the timeout factor is.
+	minTimeout = 50 * time.Millisecond
+	// connectingTrips is how many round trips a try can take that has to connect, with TLS and a login.
+	connectingTrips = 6
+)
+
+// defaultOptions returns the options of the Locker that go before those of the program. The
+// failover guard keeps its short node timeout, with which it leaves a hung master sooner.
+func defaultOptions(own []redlock.Option) []redlock.Option {
+	if compat.HasFailoverGuard(own) {
+		return []redlock.Option{compat.WithEvenNodes()}
+	}
+	return []redlock.Option{compat.WithEvenNodes(), redlock.WithNodeTimeout(replyTimeout)}
+}
 
 // Option changes a mutex that is being made.
 type Option interface {
@@ -26,7 +45,7 @@ func WithExpiry(expiry time.Duration) Option {
 }
 
 // WithTries sets how long Lock waits: as long as so many tries and the delays between them
-// take in redsync, but at least 50 ms. Default 32. With 1, Lock tries once and does not wait.
+// take in redsync. Default 32. With 1, Lock tries once and does not wait.
 // Lock fails with [ErrFailed] if it is not positive.
 //
 // Lock also tries when it is notified of a release.
@@ -37,15 +56,14 @@ func WithTries(tries int) Option {
 // WithRetryDelay sets the delay between two tries. Default: at random from 50
 // ms to 250 ms. Less than a millisecond counts as one.
 func WithRetryDelay(delay time.Duration) Option {
-	return WithRetryDelayFunc(func(int) time.Duration { return delay })
+	return OptionFunc(func(m *Mutex) { m.delay, m.delayFunc = fixedDelay(delay), nil })
 }
 
 // A DelayFunc returns how long to wait after some number of tries, at least 1.
 type DelayFunc func(tries int) time.Duration
 
-// WithRetryDelayFunc sets a function for the delays. Lock calls it before it
-// waits, for the delays of the next minute together, and waits at random between
-// the shortest and the longest of them. It must return at once.
+// WithRetryDelayFunc sets a function for the delays. Lock calls it once for each delay, when that
+// begins. It must return at once.
 func WithRetryDelayFunc(delayFunc DelayFunc) Option {
 	return OptionFunc(func(m *Mutex) { m.delayFunc = delayFunc })
 }
@@ -58,10 +76,13 @@ func WithDriftFactor(factor float64) Option {
 	return OptionFunc(func(m *Mutex) { m.driftFactor = factor })
 }
 
-// WithTimeoutFactor sets how long one try may take, as a fraction of the expiry,
-// but 50 ms at the least: one that took longer has failed. Default 0.05. It must
-// be positive. No try waits for a node for longer than the node timeout: 500 ms,
-// unless [NewWithOptions] got another.
+// WithTimeoutFactor sets how long one try may take, as a fraction of the expiry, but 50 ms at the
+// least. A try that takes longer fails with *[RedisError]; one that connects gets six times as long. The
+// factor must be positive. By default there is no such limit: redsync passes its 0.05 on in a context,
+// which most clients do not apply to a reply.
+//
+// No try waits for a node for longer than the node timeout. That is 3 s, or 500 ms under the failover
+// guard, unless [NewWithOptions] got another.
 func WithTimeoutFactor(factor float64) Option {
 	return OptionFunc(func(m *Mutex) { m.timeoutFactor = factor })
 }

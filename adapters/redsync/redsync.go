@@ -1,7 +1,6 @@
 package redsync
 
 import (
-	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -61,6 +60,14 @@ func (h *handle) start() (*redlock.Locker, error) {
 	return h.core.locker, nil
 }
 
+// nodes returns how many there are.
+func (h *handle) nodes() int {
+	if h == nil || h.core == nil {
+		return 0
+	}
+	return len(h.core.locker.Nodes())
+}
+
 // Close ends background work. redsync has no such method. Mutexes that are locked later
 // fail with [redlock.ErrClosed]. Those that are held can be extended and unlocked while
 // another Redsync uses the same nodes. The last Redsync on the same nodes also ends the mutexes that wait, and cleans up what failed attempts and unlocking
@@ -85,9 +92,9 @@ func (r *Redsync) NewMutex(name string, options ...Option) *Mutex {
 		name:          name,
 		expiry:        8 * time.Second,
 		tries:         32,
-		delayFunc:     func(int) time.Duration { return 50*time.Millisecond + rand.N(200*time.Millisecond) },
+		delay:         delayRange{50 * time.Millisecond, 250 * time.Millisecond},
 		driftFactor:   redlock.DefaultDriftFactor,
-		timeoutFactor: 0.05,
+		timeoutFactor: 1,
 	}
 	for _, o := range options {
 		o.Apply(m)

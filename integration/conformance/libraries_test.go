@@ -102,7 +102,10 @@ func newTheirs(t *testing.T, addrs []string) library {
 	for _, p := range redigoPools(t, addrs) {
 		pools = append(pools, theirredigo.NewPool(p))
 	}
-	rs := theirs.New(pools...)
+	return theirLibrary(theirs.New(pools...))
+}
+
+func theirLibrary(rs *theirs.Redsync) library {
 	return func(name string, options []option) mutex {
 		var all []theirs.Option
 		for _, o := range options {
@@ -120,6 +123,10 @@ func newOurs(t *testing.T, addrs []string) library {
 	}
 	rs := ours.NewWithOptions(pools, redlock.WithNodeTimeout(readTimeout))
 	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
+	return ourLibrary(rs)
+}
+
+func ourLibrary(rs *ours.Redsync) library {
 	return func(name string, options []option) mutex {
 		var all []ours.Option
 		for _, o := range options {

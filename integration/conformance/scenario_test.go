@@ -327,6 +327,14 @@ var alike = map[string]scenario{
 		ok, err = m.Extend()
 		s.sayOK("extend", ok, err)
 	},
+	"unlocked when others have it": func(s *stage) {
+		m := s.locked()
+		s.on(stealKey, 0, 1, 2, 3, 4)
+		ok, err := m.Unlock()
+		s.sayOK("unlock", ok, err)
+		ok, err = s.mutex().Unlock()
+		s.sayOK("unlock what was never locked", ok, err)
+	},
 	"lost on a minority": func(s *stage) {
 		m := s.locked()
 		s.on(deleteKey, 1)
@@ -413,12 +421,13 @@ func TestTheSameScenarioComesToTheSameInBothLibraries(t *testing.T) {
 	}
 }
 
-// The package comment of adapters/redsync lists each of these.
+// apart are scenarios that show a listed difference.
 var apart = map[string]struct {
+	difference   difference
 	scenario     scenario
 	theirs, ours string // one line for each thing that was said
 }{
-	"a node that hangs": {func(s *stage) {
+	"a node that hangs": {certainty, func(s *stage) {
 		m := s.locked()
 		s.on((*redlocktest.Node).Hang, 1)
 		began := time.Now()
@@ -433,7 +442,7 @@ var apart = map[string]struct {
 		unlock: true: no error: true`, `
 		extend: true: no error: false
 		unlock: true: no error: false`},
-	"the default drift factor": {func(s *stage) {
+	"the default drift factor": {validity, func(s *stage) {
 		m := s.library("job", []option{expiry(long)})
 		s.say("lock", m.Lock())
 		s.say("until", time.Until(m.Until()).Round(time.Minute))
@@ -442,14 +451,14 @@ var apart = map[string]struct {
 		until: 10m0s`, `
 		lock: no error
 		until: 8m0s`},
-	"extended when it is no longer valid": {func(s *stage) {
+	"extended when it is no longer valid": {validity, func(s *stage) {
 		m := s.locked(expiry(30*time.Second), drift(0.97))
 		time.Sleep(time.Until(m.Until()) + 100*time.Millisecond)
 		s.sayExtend(m)
 	}, `
 		extend: true: no error`, `
 		extend: false: extend failed`},
-	"extended when it has expired": {func(s *stage) {
+	"extended when it has expired": {noRevival, func(s *stage) {
 		m := s.mutex(expiry(300*time.Millisecond), setNXOnExtend())
 		s.say("lock", m.Lock())
 		time.Sleep(time.Until(m.Until()) + 100*time.Millisecond)
@@ -462,14 +471,14 @@ var apart = map[string]struct {
 		lock: no error
 		free
 		extend: false: taken`},
-	"extended when a majority has lost it": {func(s *stage) {
+	"extended when a majority has lost it": {noRevival, func(s *stage) {
 		m := s.locked(setNXOnExtend())
 		s.on(deleteKey, 0, 2, 4)
 		s.sayExtend(m)
 	}, `
 		extend: true: no error`, `
 		extend: false: taken`},
-	"a context that has ended": {func(s *stage) {
+	"a context that has ended": {contexts, func(s *stage) {
 		m := s.locked() // and so there are connections
 		ok, err := m.Unlock()
 		s.sayOK("unlock", ok, err)
@@ -481,7 +490,7 @@ var apart = map[string]struct {
 		lock: no error`, `
 		unlock: true: no error
 		lock: canceled, failed`},
-	"a context that ends": {func(s *stage) {
+	"a context that ends": {contexts, func(s *stage) {
 		s.locked()
 		ctx, cancel := context.WithCancel(s.Context())
 		time.AfterFunc(100*time.Millisecond, cancel)
@@ -489,7 +498,7 @@ var apart = map[string]struct {
 	}, `
 		lock: failed`, `
 		lock: canceled, failed`},
-	"failures that time does not mend": {func(s *stage) {
+	"failures that time does not mend": {certainty, func(s *stage) {
 		s.on(readOnly, 0, 2, 4)
 		began := time.Now()
 		err := s.mutex(tries(2, 4*time.Second)...).Lock()
@@ -497,19 +506,7 @@ var apart = map[string]struct {
 	}, `
 		lock: node failed: true`, `
 		lock: node failed: false`},
-	"unlocked when others have it": {func(s *stage) {
-		m := s.locked()
-		s.on(stealKey, 0, 1, 2, 3, 4)
-		ok, err := m.Unlock()
-		s.sayOK("unlock", ok, err)
-		ok, err = s.mutex().Unlock()
-		s.sayOK("unlock what was never locked", ok, err)
-	}, `
-		unlock: false: taken
-		unlock what was never locked: false: taken`, `
-		unlock: false: expired
-		unlock what was never locked: false: expired`},
-	"one value for all tries": {func(s *stage) {
+	"one value for all tries": {valuePerTry, func(s *stage) {
 		s.locked()
 		made := 0
 		err := s.mutex(append(tries(3, 10*time.Millisecond), genValue(func() (string, error) {
@@ -520,7 +517,7 @@ var apart = map[string]struct {
 	}, `
 		lock: taken: false`, `
 		lock: taken: true`},
-	"asked and extended when another mutex has extended it": {func(s *stage) {
+	"asked and extended when another mutex has extended it": {validity, func(s *stage) {
 		m := s.locked(expiry(30*time.Second), drift(0.97))
 		s.sayExtend(s.mutex(value(m.Value())))
 		time.Sleep(time.Until(m.Until()) + 100*time.Millisecond)
@@ -533,7 +530,7 @@ var apart = map[string]struct {
 		extend: true: no error
 		valid: false: taken
 		extend: false: extend failed`},
-	"extended with a shorter expiry": {func(s *stage) {
+	"extended with a shorter expiry": {noRevival, func(s *stage) {
 		m := s.locked()
 		s.sayExtend(s.mutex(value(m.Value()), expiry(3*time.Minute)))
 		s.sayKeys(m)
@@ -542,7 +539,7 @@ var apart = map[string]struct {
 		keys ours for 3m0s ours for 3m0s ours for 3m0s ours for 3m0s ours for 3m0s`, `
 		extend: true: no error
 		keys ours for 10m0s ours for 10m0s ours for 10m0s ours for 10m0s ours for 10m0s`},
-	"unlocked when one node has lost it and two are down": {func(s *stage) {
+	"unlocked when one node has lost it and two are down": {certainty, func(s *stage) {
 		m := s.locked()
 		s.on(deleteKey, 0)
 		s.on((*redlocktest.Node).Stop, 2, 4)
@@ -551,12 +548,12 @@ var apart = map[string]struct {
 	}, `
 		unlock: false: expired, node failed`, `
 		unlock: true: no error`},
-	"extended with a value that nobody holds": {func(s *stage) {
+	"extended with a value that nobody holds": {noRevival, func(s *stage) {
 		s.sayExtend(s.mutex(value("mine"), setNXOnExtend()))
 	}, `
 		extend: true: no error`, `
 		extend: false: taken`},
-	"a long value": {func(s *stage) {
+	"a long value": {refusedInput, func(s *stage) {
 		m := s.mutex(value(strings.Repeat("x", 257)))
 		for i := range s.Len() {
 			s.Node(i).Set("job", m.Value(), long)
@@ -572,12 +569,12 @@ var apart = map[string]struct {
 		valid: false: node failed
 		extend: false: extend failed
 		unlock: false: another error`},
-	"no nodes": {func(s *stage) {
+	"no nodes": {refusedInput, func(s *stage) {
 		s.say("lock", s.with(s.T, nil)("job", nil).Lock())
 	}, `
 		lock: failed`, `
 		lock: another error`},
-	"names without sense": {func(s *stage) {
+	"names without sense": {refusedInput, func(s *stage) {
 		s.say("no name", s.library("", []option{expiry(long)}).Lock())
 		s.say("a reserved name", s.library("redlock:job", []option{expiry(long)}).Lock())
 	}, `

@@ -30,6 +30,17 @@ func WithLeastTTL(ttl time.Duration) redlock.LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.TTL = max(c.TTL, (ttl + time.Millisecond - 1).Truncate(time.Millisecond)) })
 }
 
+// HasFailoverGuard reports whether the options turn that guard on.
+func HasFailoverGuard(opts []redlock.Option) bool {
+	var c config.Locker
+	for _, o := range opts {
+		if o != nil {
+			c.Apply(o)
+		}
+	}
+	return c.Node.FailoverGuard > 0
+}
+
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.
 func WithEvenNodes() redlock.Option {
 	return config.Func(func(c *config.Locker) { c.EvenNodes = true })

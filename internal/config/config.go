@@ -60,6 +60,8 @@ type Compat struct {
 	// SteadyDelay makes a waiter retry after every retry delay, even if a release would wake it, and
 	// makes a single attempt yield to no waiter.
 	SteadyDelay bool
+	// FinishAttempts lets an attempt go on when MaxWait is over. The caller's context still ends it.
+	FinishAttempts bool
 }
 
 // Unlimited is the MaxWait that sets no limit.

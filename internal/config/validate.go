@@ -61,8 +61,6 @@ func (c *Lock) Validate() error {
 		return Errorf("WithOwner(%.140q): %v", c.Owner, label)
 	case c.TTL < minTTL || c.TTL > clock.Longest:
 		return Errorf("WithTTL(%v): not between %v and %v", c.TTL, minTTL, clock.Longest)
-	case c.TTL%time.Millisecond != 0 && !c.Once:
-		return Errorf("WithTTL(%v): not a whole number of milliseconds", c.TTL)
 	case !(c.DriftFactor >= 0 && c.DriftFactor < 1): // not NaN either
 		return Errorf("WithDriftFactor(%v): not at least 0 and below 1", c.DriftFactor)
 	case usable <= 0:

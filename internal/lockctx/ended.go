@@ -19,8 +19,8 @@ func Ended(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// endedError has the text of the cause alone, which tells more than "context canceled".
+// endedError begins with the cause, which tells more. Programs also look for "context canceled".
 type endedError struct{ err, cause error }
 
-func (e *endedError) Error() string   { return e.cause.Error() }
+func (e *endedError) Error() string   { return e.cause.Error() + ": " + e.err.Error() }
 func (e *endedError) Unwrap() []error { return []error{e.err, e.cause} }

@@ -1,0 +1,132 @@
+package redsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+const (
+	// minDelay keeps Lock from asking the nodes without a pause.
+	minDelay = time.Millisecond
+	// longestWait keeps sums from overflowing: some programs say WithTries(math.MaxInt).
+	longestWait = math.MaxInt64 / 4
+)
+
+// TryLock is [Mutex.TryLockContext] without a context.
+func (m *Mutex) TryLock() error { return m.TryLockContext(context.Background()) }
+
+// TryLockContext tries once to lock m. It returns what LockContext does.
+func (m *Mutex) TryLockContext(ctx context.Context) error { return m.lockContext(ctx, 1) }
+
+// Lock is [Mutex.LockContext] without a context.
+func (m *Mutex) Lock() error { return m.LockContext(context.Background()) }
+
+// LockContext locks m, trying for as long as [WithTries] and the delays say.
+//
+// If others hold the lock it returns *[ErrTaken]. If no quorum has refused, it returns *[ErrNodeTaken]
+// for each node that has, and *[RedisError] for each node that has failed or is silent. If ctx ends,
+// the error is also the context's error and cause: in *RedisError during the last try, and together
+// with [ErrFailed] before it. It is [redlock.ErrConfig] if the name or an option makes no sense.
+func (m *Mutex) LockContext(ctx context.Context) error { return m.lockContext(ctx, m.tries) }
+
+func (m *Mutex) lockContext(ctx context.Context, tries int) error {
+	if tries < 1 {
+		return ErrFailed
+	}
+	locker, options, err := m.begin()
+	if err != nil {
+		return err
+	}
+	defer runtime.KeepAlive(m) // see newRedsync
+	m.trying.Add(1)
+	defer m.trying.Add(-1)
+	ctx = orBackground(ctx)
+	k, err := m.waitOutDelays(ctx, locker, tries-1, options)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("%w: %w", ErrFailed, err)
+	case err == nil && k == nil:
+		k, err = locker.TryAcquire(ctx, m.name, options...)
+	}
+	if err != nil {
+		return lockError(err, m.redsync.nodes())
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.holdLocked(k)
+	return nil
+}
+
+// waitOutDelays waits for the lock for as long as redsync takes for so many failed tries, each with
+// the delay after it. It returns neither a lock nor an error if that time is over.
+//
+// The core cannot count the tries, because a waiter also tries when it is woken, and lets others in
+// its process try first.
+func (m *Mutex) waitOutDelays(ctx context.Context, locker *redlock.Locker, tries int, options []redlock.LockOption) (*redlock.Lock, error) {
+	if tries == 0 {
+		return nil, nil //nolint:nilnil // see above
+	}
+	delay, drawn := m.delay, tries
+	total := times(delay.shortest+(delay.longest-delay.shortest)/2, tries)
+	if m.delayFunc != nil {
+		drawn, total = 0, 0
+	}
+	// A free lock does not call the function, and the time to connect does not count.
+	if m.delayFunc != nil || !hasConnected(locker) {
+		if k, err := locker.TryAcquire(ctx, m.name, options...); !mayPass(err) {
+			return k, err
+		}
+	}
+	for began := time.Now(); ; {
+		if left := total + times(tryTime(locker), drawn) - time.Since(began); left > 0 {
+			k, err := locker.Acquire(ctx, m.name, append(slices.Clip(options), redlock.WithMaxWait(left),
+				redlock.WithRetryDelay(delay.shortest, delay.longest), redlock.WithOutageTolerance(math.MaxInt64),
+				redlock.WithWaitForGuard(false))...)
+			if failed := (*redlock.QuorumError)(nil); ctx.Err() != nil || !errors.As(err, &failed) || failed.Ended == nil {
+				return k, err
+			}
+			continue
+		}
+		if drawn == tries {
+			return nil, nil //nolint:nilnil // see above
+		}
+		drawn++
+		delay = fixedDelay(m.delayFunc(drawn))
+		total = min(total+delay.longest, longestWait)
+	}
+}
+
+// mayPass reports whether a later try may succeed.
+func mayPass(err error) bool {
+	var failed *redlock.QuorumError
+	return errors.As(err, &failed) && failed.Ended == nil && !errors.Is(err, redlock.ErrClosed)
+}
+
+// tryTime returns how long a failed try takes in redsync: it sets the key on all nodes, and then
+// deletes it.
+func tryTime(locker *redlock.Locker) (d time.Duration) {
+	for _, node := range locker.Nodes() {
+		d = max(d, 2*node.RoundTrip)
+	}
+	return d
+}
+
+func times(d time.Duration, n int) time.Duration {
+	return time.Duration(min(float64(d)*float64(n), longestWait))
+}
+
+// delayRange is from where the delay between two tries is drawn.
+type delayRange struct{ shortest, longest time.Duration }
+
+func fixedDelay(d time.Duration) delayRange {
+	d = min(max(d, minDelay), clock.Longest)
+	return delayRange{d, d}
+}

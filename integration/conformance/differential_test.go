@@ -1,0 +1,128 @@
+package conformance_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	trials    = flag.Uint64("trials", 400, "how many trials to compare")
+	firstSeed = flag.Uint64("seed", rand.Uint64N(1<<32), "the seed of the first trial")
+)
+
+// A difference is a row of the list in docs/migrating.md, by the words with which it begins.
+type difference string
+
+const (
+	validity     difference = "A lock is valid for 84 % of its expiry."
+	noRevival    difference = "`Extend` neither revives nor shortens a lock."
+	contexts     difference = "A context always ends the call."
+	certainty    difference = "A call returns as soon as its outcome is certain."
+	inspection   difference = "A call that inspects the lock waits for every node."
+	ownRetries   difference = "Your client's timeouts, retries and hooks do not apply."
+	connecting   difference = "The first call has to connect."
+	valuePerTry  difference = "Each try has a value of its own."
+	refusedInput difference = "Some input is refused."
+)
+
+// explains says for each difference whether it accounts for a trial in which redsync has had one
+// outcome, and the adapter another. A difference without an entry shows only in [apart].
+var explains = map[difference]func(s trial, theirs, ours outcome) bool{
+	validity: func(s trial, theirs, ours outcome) bool {
+		over := s.Age+max(theirs.Took, ours.Took)+s.Trip > s.expiry()*84/100
+		return !s.locks() && s.Call != "Unlock" && over && !ours.OK
+	},
+	noRevival: func(s trial, theirs, ours outcome) bool {
+		return s.Call == "Extend" && s.SetNX && !ours.OK && s.Keys == "deleted" && s.On+s.Faulty >= s.quorum()
+	},
+	contexts: func(s trial, theirs, ours outcome) bool {
+		ended := s.Deadline != 0 && ours.Took == max(s.Deadline, 0) && errors.Is(ours.Err, context.DeadlineExceeded)
+		return ended && (!ours.has("failed") || s.Call == "Lock" && s.Tries != 1)
+	},
+	certainty: func(s trial, theirs, ours outcome) bool {
+		switch {
+		case s.Fault == "" || ours.slower(s, theirs):
+			return false
+		case theirs.OK: // Its tries have lasted longer.
+			return s.Call == "Lock" && s.Keys == "rival leaves" && ours.Took >= s.delays()
+		case ours.OK: // redsync has waited for a minority until its lock expired, or has counted it against Unlock.
+			return s.Faulty < s.quorum() && s.On < s.quorum() && (s.Call == "Unlock" || theirs.Took > s.expiry()-s.Age)
+		}
+		// The error may name other nodes, but an outage never looks like a holder.
+		return ours.has("node failed") || s.Faulty < s.quorum() && !ours.has("failed") || ours.Kinds == theirs.Kinds
+	},
+	inspection: func(s trial, theirs, ours outcome) bool {
+		asks := s.Call == "Valid" || !s.locks() && !ours.OK
+		return asks && s.FailFast && s.Fault != "" && ours.OK == theirs.OK && ours.Took <= clientTimeout+2*s.Trip
+	},
+	ownRetries: func(s trial, theirs, ours outcome) bool {
+		retried := (s.Call == "Extend" || s.Call == "Unlock") && ours.Took <= clientTimeout+100*ms+2*s.Trip
+		return retried && s.Fault == "stop" && !theirs.OK && ours.has("node failed")
+	},
+	connecting: func(s trial, theirs, ours outcome) bool {
+		return s.locks() && s.TimeoutFactor != 0 && s.Fault != "" && !ours.has("failed") && ours.Took <= theirs.Took+clientTimeout*2
+	},
+}
+
+func (o outcome) has(kind string) bool { return slices.Contains(strings.Split(o.Kinds, ", "), kind) }
+
+// slower allows for connecting, and for a random delay more or less.
+func (o outcome) slower(s trial, theirs outcome) bool {
+	return o.Took > theirs.Took+theirs.Took/3+5*s.Trip+s.longestDelayUntil(theirs.Took)
+}
+
+// agree reports whether a program would take the two outcomes for the same.
+func (s trial) agree(theirs, ours outcome) bool {
+	healthy := s.Fault == "" && s.Deadline == 0
+	switch {
+	case ours.OK != theirs.OK, ours.Kinds != theirs.Kinds, ours.slower(s, theirs):
+		return false
+	case errors.Is(theirs.Err, context.DeadlineExceeded) && s.Deadline < 0 && !strings.Contains(ours.Err.Error(), "context deadline exceeded"):
+		return false
+	case healthy && s.Age < s.expiry()/2 && s.Trip < 100*ms && ours.Keys != theirs.Keys && s.Keys != "rival leaves":
+		return false
+	case healthy && s.Call == "Lock" && s.Keys != "rival leaves": // It neither gives up early nor calls the function more often.
+		return ours.Delays == theirs.Delays && (ours.OK || ours.Took > theirs.Took*2/3)
+	}
+	return true
+}
+
+// Replay a trial with -seed SEED -trials 1.
+func TestTheAdapterDiffersFromRedsyncOnlyAsListed(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*trials; seed++ {
+		s := newTrial(seed)
+		theirs, ours := s.play(t, false), s.play(t, true)
+		explained := s.agree(theirs, ours)
+		for _, explain := range explains {
+			explained = explained || explain(s, theirs, ours)
+		}
+		assert.True(t, explained, "seed %d: %+v\nredsync: %+v\nadapter: %+v", seed, s, theirs, ours)
+	}
+}
+
+func TestTheManualListsTheseDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../docs/migrating.md")
+	require.NoError(t, err)
+	var listed, tested []difference
+	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\*`).FindAllStringSubmatch(string(page), -1) {
+		listed = append(listed, difference(row[1]))
+	}
+	for d := range explains {
+		tested = append(tested, d)
+	}
+	for _, test := range apart {
+		tested = append(tested, test.difference)
+	}
+	slices.Sort(tested)
+	require.ElementsMatch(t, slices.Compact(tested), listed)
+}
