@@ -21,17 +21,22 @@ import (
 //
 // Choose a window that is longer than the starts of the replicas differ, and at least a second. The
 // lock is kept for the window plus the wait, and for one wait after fn has returned: the next run
-// must be due later than that. A skip for a run that began about a window earlier is logged as a
-// warning ([WithLogger]). The wait is for split votes and outages. It is a tenth of the window, from
-// 1 to 5 s, unless opts has [WithMaxWait]. The pause of a guard does not count against it. A guard must
-// be at least as long as the window plus the wait, or DoOnce returns ErrConfig.
+// must be due later than that. If the lock shows that its run began about a window earlier, the skip is
+// logged as a warning ([WithLogger]).
+//
+// The wait is for split votes and outages. It is a tenth of the window, from 1 to 5 s, unless opts has
+// [WithMaxWait]. A caller that has got no reply at first can take another wait to confirm a skip. The
+// pause of a guard does not count against the wait. A guard must be at least as long as the TTL, and as
+// the window plus the wait, or DoOnce returns ErrConfig.
 //
 // A job that fails, loses its lock or crashes is not repeated within the window. After a crash, the
 // lock is kept until the window and the wait are over, or for the TTL and the wait if that is later.
-// A job that hangs keeps all later runs out, unless opts has [WithMaxHold]. The job can run twice if
-// the nodes lose its lock within the window. Nobody reports the run that a crash has cost. A run is
-// also missed if the nodes grant the lock to a caller that then loses its connection, or is stopped
-// for longer than the wait; that caller returns an error.
+// The failover guard adds about four seconds. A job that hangs keeps all later runs out, unless opts
+// has [WithMaxHold]. The job can run twice if the nodes lose its lock within the window.
+//
+// Nobody reports the run that a crash has cost. A run is also missed if the nodes grant the lock to a
+// caller that then loses its connection, or if all callers are stopped or cut off for longer than the
+// wait, or for a window during a pause. Such a caller returns an error.
 //
 // Use the name for nothing else, since every holder counts as a run of the job. [WithMinHold] and
 // [WithShared] are refused, and [WithOutageTolerance] has no effect.
@@ -90,7 +95,7 @@ func (l *Locker) acquireJob(ctx context.Context, t *target) (*Lock, *miss) {
 		case step.Do == job.Try:
 			step = c.try(ctx, step.Until)
 		case step.Do == job.Peek:
-			c.seen = l.look(ctx, t.keys[0])
+			c.seen = l.look(ctx, t.keys[0], func(so job.Look) bool { return !step.Thorough && so.IsDecided(c.doubt() != 0) })
 			step = c.rules.Looked(l.now(), c.seen.Look, c.doubt())
 		default:
 			c.sleep(ctx, step.Until)
@@ -120,7 +125,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 		c.last = m
 	}
 	c.inDoubt = append(c.inDoubt, k)
-	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd, HadFirst: m.Nodes[l.queueNode(c.keys[0])].Vote == VoteGranted}
+	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd, HadFirst: c.hadFirstNode(m)}
 	switch {
 	case m.fatal:
 		a.Failure = job.Fatal
@@ -131,6 +136,14 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 		a.Failure = job.Paused
 	}
 	return c.rules.Missed(l.now(), a)
+}
+
+// hadFirstNode reports whether an attempt was granted the first node that has voted, in the order in
+// which all clients choose the node of a queue.
+func (c *jobCall) hadFirstNode(m *miss) bool {
+	votes := refusedEvent(m).Refusal
+	first, _ := c.locker.queueNodes(c.keys[0], ^(votes.Granted | votes.Refused))
+	return votes.Granted.Has(first)
 }
 
 // sleep waits until some time. A caller that has found no quorum also waits for the pacer.
@@ -183,6 +196,8 @@ func (c *jobCall) fail(why job.Reason) *miss {
 	m := c.last
 	if c.won != nil {
 		c.won.discard()
+	}
+	if c.won != nil || why == job.Unseen && m.Pause > 0 { // The last votes are out of date.
 		m = c.locker.nothingSent("acquire", c.names)
 	}
 	switch {

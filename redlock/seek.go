@@ -240,7 +240,7 @@ func (s *search) watchesForRuns() bool { return s.config.WaitForGuard && s.confi
 
 // lookForRun looks at the nodes during a pause.
 func (s *search) lookForRun(ctx context.Context) *sighting {
-	seen, window := s.locker.look(ctx, s.keys[0]), s.config.Job().Window
+	seen, window := s.locker.look(ctx, s.keys[0], nil), s.config.Job().Window
 	switch now := s.locker.now(); {
 	case !seen.IsFree(nil):
 	case s.watch.Until == 0 && now-s.asked < s.config.MinHold:

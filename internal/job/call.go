@@ -20,7 +20,7 @@ type Attempt struct {
 	Token    string
 	Failure  Failure
 	PauseEnd time.Duration // set if it is Paused
-	HadFirst bool          // it was granted the node that all callers put first
+	HadFirst bool          // of the nodes that have voted, it was granted the one that all callers put first
 }
 
 // Failure says why an attempt has failed.
@@ -39,6 +39,9 @@ type Step struct {
 	Do    Action
 	Until time.Duration // when a Try gives up, or a Sleep ends
 	Why   Reason        // of Fail
+
+	// Thorough says that a Peek waits for slow nodes, even if [Look.IsDecided].
+	Thorough bool
 }
 
 // An Action is the kind of a [Step]. The first three say which method takes their outcome.
@@ -83,7 +86,7 @@ type Call struct {
 	lookedAt  time.Duration // when it ended
 	roundTrip time.Duration
 	sawOthers bool // it has shown their keys, or has followed a refusal
-	splits    int  // looks in a row that have found the votes split
+	splits    int  // refusals in a row after which no holder was seen
 
 	// These are for the rule "doubt".
 	clearAt  time.Duration // when the last look began that has ruled out its own tokens
@@ -144,7 +147,12 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 		if c.WaitForGuard { // pause
 			c.waitEnd, c.attempts = max(c.waitEnd, a.PauseEnd+c.Wait), 0
 		}
+		return Step{Do: Peek, Thorough: true}
 	case Refused:
+		if a.HadFirst && c.splits == 0 && c.mayTry(now+c.Retry.Min) { // split: a look could take too long
+			c.splits, c.why, c.sawOthers = 1, Split, true
+			return c.retry(now, c.Retry.Min)
+		}
 	}
 	return Step{Do: Peek}
 }
@@ -234,7 +242,7 @@ func (c *Call) finish(now time.Duration) Step {
 		return Step{Do: Sleep, Until: c.rival.due}
 	case awaitsRival:
 		c.stage = confirming
-		return Step{Do: Peek}
+		return Step{Do: Peek, Thorough: true}
 	case c.stage == competing && c.sawOthers && now > c.lookedAt: // split
 		c.stage = lastLook
 		return Step{Do: Peek}

@@ -2,6 +2,7 @@ package job
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -53,6 +54,16 @@ func (l Look) Holder() int {
 		}
 	}
 	return -1
+}
+
+// IsDecided reports whether the nodes that have not replied cannot change the holder. A caller in doubt
+// also wants to know all nodes that have the holder's key.
+func (l Look) IsDecided(inDoubt bool) bool {
+	if l.Holder() >= 0 {
+		return !inDoubt
+	}
+	silent := l.having(Key{})
+	return !slices.ContainsFunc(l.Keys, func(k Key) bool { return k.Kind != Free && l.isQuorum(l.having(k)|silent) })
 }
 
 // IsFree reports whether a quorum has replied, and no node has a key other than the caller's own.

@@ -64,19 +64,21 @@ func (s *scenario) play(t *testing.T, words []string) string {
 		s.call = job.NewCall(settings, start)
 	}
 
+	for word := range strings.SplitSeq(*nodes, ",") {
+		key, special := keys[word]
+		if !special {
+			key = job.Key{Kind: job.Token, Token: word}
+		}
+		look.Keys = append(look.Keys, key)
+	}
 	switch words[1] {
+	case "decided":
+		return fmt.Sprint(look.IsDecided(s.doubt != 0))
 	case "woke":
 		return describe(s.call.Woke(now), now)
 	case "won":
 		return describe(s.call.Won(now), now)
 	case "looked":
-		for word := range strings.SplitSeq(*nodes, ",") {
-			key, special := keys[word]
-			if !special {
-				key = job.Key{Kind: job.Token, Token: word}
-			}
-			look.Keys = append(look.Keys, key)
-		}
 		return describe(s.call.Looked(now, look, s.doubt), now)
 	case "released":
 		return fmt.Sprint("keep until ", s.call.KeepUntil(start, now)-start)
