@@ -1,7 +1,6 @@
 package redsync
 
 import (
-	"fmt"
 	"reflect"
 	"sync"
 
@@ -15,6 +14,7 @@ import (
 // so be found to be used no more.
 type core struct {
 	locker *redlock.Locker
+	nodes  []node
 
 	of    delegates
 	users int // how many Redsyncs share it, 0 if it is not shared; guarded by the mutex of the cores
@@ -65,7 +65,15 @@ func (s *cores) close(c *core) error {
 	if !last {
 		return nil
 	}
-	return c.locker.Close()
+	err := c.locker.Close()
+	var relays sync.WaitGroup
+	for _, n := range c.nodes {
+		if n.relay != nil {
+			relays.Go(n.relay.Close)
+		}
+	}
+	relays.Wait()
+	return err
 }
 
 func delegatesOf(pools []redis.Pool) (of delegates, ok bool) {
@@ -73,7 +81,7 @@ func delegatesOf(pools []redis.Pool) (of delegates, ok bool) {
 		return of, false
 	}
 	for i, p := range pools {
-		d, ok := p.(interface{ Delegate() any })
+		d, ok := p.(delegator)
 		if !ok {
 			return of, false
 		}
@@ -85,29 +93,25 @@ func delegatesOf(pools []redis.Pool) (of delegates, ok bool) {
 }
 
 func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
-	nodes := make([]pool.Config, len(pools))
-	for i, p := range pools {
-		if p == nil {
-			return nil, fmt.Errorf("redsync: node #%d: nil pool", i)
-		}
-		var err error
-		if nodes[i], err = p.Node(i + 1); err != nil {
-			return nil, fmt.Errorf("redsync: node #%d: %w", i, err)
-		}
-		nodes[i].RestartGuard = 0 // does not count; see [redis.Pool]
+	nodes, err := nodesOf(pools, opts)
+	if err != nil {
+		return nil, err
+	}
+	configs := make([]pool.Config, len(nodes))
+	for i, n := range nodes {
+		configs[i] = n.config
 	}
 	opts = append([]redlock.Option{compat.WithEvenNodes()}, opts...)
 	var locker *redlock.Locker
-	var err error
 	if addrs, ok := addressesOf(pools); ok {
 		// Addresses have no client that carries a dialer or certificates, and only New takes these
 		// as options.
 		locker, err = redlock.New(addrs, opts...)
 	} else {
-		locker, err = redlock.NewWithNodes(nodes, opts...)
+		locker, err = redlock.NewWithNodes(configs, opts...)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &core{locker: locker}, nil
+	return &core{locker: locker, nodes: nodes}, nil
 }

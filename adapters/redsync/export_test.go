@@ -6,3 +6,10 @@ func Cores() int {
 	defer shared.mu.Unlock()
 	return len(shared.cores)
 }
+
+// ForgetRefusals makes New log each reason again.
+func ForgetRefusals() {
+	refusals.mu.Lock()
+	defer refusals.mu.Unlock()
+	refusals.seen = nil
+}

@@ -1,8 +1,11 @@
 package redsync
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +32,9 @@ type handle struct {
 
 // New returns a Redsync on the nodes, which should be odd in number: an even
 // number survives no more failures than one node less. It does not connect.
-// What is wrong with the nodes is returned by every operation.
+//
+// If the nodes cannot work, every operation returns the reason. New also logs it to [slog.Default]
+// at level Error, once for each reason in a process.
 func New(pools ...redis.Pool) *Redsync { return newRedsync(pools, true) }
 
 // NewWithOptions is [New] with options of package redlock: [redlock.WithNodeTimeout],
@@ -44,8 +49,33 @@ func newRedsync(pools []redis.Pool, share bool, opts ...redlock.Option) *Redsync
 	if h.core, h.err = shared.open(pools, share, opts); h.err == nil {
 		// Programs that were written for redsync know no Close.
 		h.cleanup = runtime.AddCleanup(h, func(c *core) { go func() { _ = shared.close(c) }() }, h.core)
+	} else if refusals.add(h.err.Error()) {
+		slog.Error("redsync: every operation on these nodes will fail", "error", h.err)
 	}
 	return &Redsync{h}
+}
+
+// maxReasons bounds the memory and the log of a program whose reasons all differ.
+const maxReasons = 100
+
+// reasons is a set of the reasons for which nodes were refused.
+type reasons struct {
+	mu   sync.Mutex // guards seen
+	seen []string
+}
+
+// refusals keeps a program that calls New for each lock from flooding its log.
+var refusals reasons
+
+// add reports whether the reason is new and there was room for it.
+func (r *reasons) add(reason string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.seen) == maxReasons || slices.Contains(r.seen, reason) {
+		return false
+	}
+	r.seen = append(r.seen, reason)
+	return true
 }
 
 // start returns the Locker, or why there is none.

@@ -43,7 +43,6 @@ func TestANodeThatIsNoNodeIsReportedByEveryOperation(t *testing.T) {
 		"no nodes":       {},
 		"no pool":        {p, nil, p},
 		"no redigo pool": {redigo.NewPool(nil)},
-		"another kind":   {redigo.NewPool(delegate{&redigolib.Pool{}})},
 		"the same twice": {p, p, p},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,26 +98,6 @@ func TestAfterCloseEverythingFails(t *testing.T) {
 		_, err = m.Valid()
 		require.ErrorIs(t, err, redlock.ErrClosed)
 		require.Equal(t, map[string]int{m.Value(): 3}, c.Holders(job), "locks that are held stay held")
-	})
-}
-
-// delegate is a pool of redigo connections that is no redigo.Pool.
-type delegate struct{ *redigolib.Pool }
-
-// plain hides what a connection of redigo can do beyond a redis.Conn.
-type plain struct{ redigolib.Conn }
-
-func TestAConnectionThatKnowsNoTimeoutsIsSaidToBeTheReason(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
-		hide := func(p *redigolib.Pool) {
-			dial := p.DialContext
-			p.DialContext = func(ctx context.Context) (redigolib.Conn, error) {
-				conn, err := dial(ctx)
-				return plain{conn}, err
-			}
-		}
-		rs := newRedsyncOn(t, redigoPoolsWith(t, c, c.Dial, hide)...)
-		require.ErrorContains(t, rs.NewMutex(job).TryLock(), "connection does not support ConnWithTimeout")
 	})
 }
 

@@ -12,8 +12,9 @@ import (
 
 // Pool is one node. Package redigo makes one of a redigo pool, and redsync.NewAddressPool of an address.
 //
-// It has one method more than redsync's interface. In a Pool of your own, return what
-// adapters/goredis.Node returns for your client, or pool.Config{Address: name, Redigo: p} for a redigo pool p.
+// It has one method more than redsync's interface, so wrap a pool of your own with [Through]. To keep
+// wake-ups and the guards, write Node instead: return what adapters/goredis.Node returns for your
+// client, or pool.Config{Address: name, Redigo: p} for a redigo pool p.
 type Pool interface {
 	// Get returns a connection, for the caller to close. ctx bounds dialling and
 	// the waiting for a free one; nil stands for no bound.
@@ -21,6 +22,12 @@ type Pool interface {
 	// Node says how to reach the node: locks are held through connections of their own. Only Address,
 	// Redigo, Dial, TLS, Credentials, Moved and MaxLifetime count.
 	// The number is its position in New, from 1, for the name.
+	//
+	// Node is called again for each new connection and each call of Moved, possibly concurrently. So
+	// locks follow a new login, dialer or redigo pool, and with Dial and Moved a new server. Any other
+	// change, such as another database, needs a new Redsync.
+	//
+	// If the first call returns [errors.ErrUnsupported], locks use Get, as [Through] describes.
 	Node(number int) (pool.Config, error)
 }
 

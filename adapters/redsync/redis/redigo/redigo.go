@@ -5,7 +5,9 @@ package redigo
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -23,16 +25,14 @@ type Pool interface {
 }
 
 // NewPool returns a node that is dialled as a redigo pool of yours dials it. Locks have a
-// connection of their own to the node, and a second one when somebody has had to wait. The pool must be
-// a [redis.Pool]: one of another kind is reported by every operation of the mutex.
+// connection of their own to the node, and a second one when somebody has had to wait.
+//
+// A pool that is no [redis.Pool] is used as [driver.Through] describes. So is one whose connections
+// lack [redis.ConnWithTimeout], as a type of your own around a connection may.
 //
 // Dial with [redis.DialKeepAlive] of 15 seconds: the pool's IdleTimeout and TestOnBorrow do not
 // apply, and a router may drop idle connections. If the pool has no DialContext, also set a
 // [redis.DialReadTimeout]: the calls of Dial to a hung node would otherwise never end.
-//
-// Its connections must implement [redis.ConnWithTimeout], as those that redigo
-// dials do; a type of your own around one has to pass these methods on. Without
-// them every operation fails with an error that says so. redsync does not need them.
 func NewPool(delegate Pool) driver.Pool {
 	return &node{delegate}
 }
@@ -40,9 +40,12 @@ func NewPool(delegate Pool) driver.Pool {
 type node struct{ delegate Pool }
 
 func (n *node) Node(number int) (pool.Config, error) {
+	if v := reflect.ValueOf(n.delegate); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
+		return pool.Config{}, errors.New("nil redigo pool: make the pool before you call NewPool")
+	}
 	p, ok := n.delegate.(*redis.Pool)
-	if !ok || p == nil {
-		return pool.Config{}, fmt.Errorf("a redigo pool of type %T does not tell how it dials: want a *redis.Pool", n.delegate)
+	if !ok {
+		return pool.Config{}, fmt.Errorf("a redigo pool of type %T does not tell how it dials: %w", n.delegate, errors.ErrUnsupported)
 	}
 	return pool.Config{Address: fmt.Sprintf("redigo pool %d", number), Redigo: p}, nil
 }
@@ -64,8 +67,16 @@ func (n *node) Get(ctx context.Context) (driver.Conn, error) {
 // replyTimeout is how long to wait for a node that hangs. It replaces the read timeout of the connection.
 const replyTimeout = 5 * time.Second
 
+// errNoTimeouts is redigo's unexported error for a connection that lacks [redis.ConnWithTimeout]. A
+// pool's connections always have the methods, so only this error tells. Nothing was sent then.
+var _, errNoTimeouts = redis.DoWithTimeout(nil, 0, "")
+
 func open(c redis.Conn) conn.Conn {
 	return conn.Conn{Closer: c, Do: func(command string, args ...any) (any, error) {
-		return redis.DoWithTimeout(c, replyTimeout, command, args...)
+		reply, err := redis.DoWithTimeout(c, replyTimeout, command, args...)
+		if errors.Is(err, errNoTimeouts) {
+			return c.Do(command, args...)
+		}
+		return reply, err
 	}}
 }
