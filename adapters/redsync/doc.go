@@ -16,9 +16,10 @@
 // New programs should use [github.com/redquorum/go-redlock/redlock]. It renews locks by
 // itself, notifies you when a lock is lost, and has fencing.
 //
-// The rest of this page lists the deliberate differences from redsync v4.18.1. The tests in
-// integration/conformance run redsync's own 14 tests of mutexes and errors with both drivers. All
-// pass except one, which expects an expired lock to be revived.
+// The manual has the [short list] of differences from redsync v4.18.1, each with its reason. The rest
+// of this page gives the details. The tests in integration/conformance compare both libraries call by
+// call, and run redsync's own 14 tests of mutexes and errors with both drivers. All pass except one,
+// which expects an expired lock to be revived.
 //
 // # Clients and connections
 //
@@ -31,31 +32,37 @@
 //     see no commands. Test with package redlocktest, and trace with adapters/otel. If a hook
 //     changes the keys, pass redlock.WithKeyPrefix to [NewWithOptions], or old and new processes do
 //     not exclude each other.
-//   - The timeouts and retries of a go-redis client do not apply. Each node has a timeout of 500
-//     ms, or redlock.WithNodeTimeout. Extend retries for three seconds if too few nodes reply.
+//   - The timeouts and retries of your client do not apply. A node has 3 s to reply, or 500 ms under
+//     the failover guard, unless you pass redlock.WithNodeTimeout. Extend and Unlock retry for three
+//     seconds if too few nodes reply. Close can take two node timeouts if a node hangs.
 //   - IdleTimeout and the test on borrow of a redigo pool do not apply, so dial with
-//     redis.DialKeepAlive(15*time.Second). A type that wraps a redigo connection must pass on
-//     DoWithTimeout and ReceiveWithTimeout.
-//   - Every operation fails, and says why, with a go-redis Ring, a client type of your own, a
-//     cluster client with its own ClusterSlots, a redigo pool that is no *redis.Pool, or the same
-//     pool or Addr twice. Two databases of one server count as one node, if INFO is allowed.
-//   - Other drivers do not compile, because the interface Pool has one more method.
+//     redis.DialKeepAlive(15*time.Second).
+//   - A Pool of yours with a Node method is asked again for each connection, so locks follow a new
+//     password or client. Another database needs a new Redsync.
 //   - Behind Sentinels, take the client from NewFailoverClient of adapters/goredis.
 //   - The server must be Redis 6 or later, and its user needs the [rights] of go-redlock.
+//
+// Some pools do not tell how they connect: a type that wraps a go-redis client,
+// NewFailoverClusterClient, a cluster client with its own ClusterSlots, and a redigo pool that is no
+// *redis.Pool or whose connections lack ConnWithTimeout. Locks then use the pool's own connections,
+// with the limits that [redis.Through] lists. That function also adapts a Pool of your own, which
+// lacks the method Node. And Through(goredis.NewPool(client)) lets the hooks of a client see the locks.
+//
+// A go-redis Ring, a nil pool, the same pool or Addr twice, and a malformed address are refused. New
+// logs the reason once to [slog.Default], and every operation returns it. Two databases of one server
+// count as one node, if INFO is allowed.
 //
 // # Locking
 //
 //   - A call returns as soon as its outcome is certain, so a hung node delays only Valid, and
 //     Extend of a lock that has ended. [WithFailFast] and [WithShufflePools] change nothing.
 //     ErrTaken.Nodes has the nodes that had refused by then, in the order of their numbers.
-//   - Lock is woken by a release, and also polls after each delay. Its last try comes when all
-//     delays are over, but not within 50 ms. If a majority fails permanently, as with a wrong
-//     password, it returns at once.
-//   - The function of [WithRetryDelayFunc] is called in advance, for a minute of delays at a time.
-//     The waits are between the shortest and the longest of them, and at least a millisecond.
-//   - With [WithTimeoutFactor], a try that takes longer has failed. It gets at least 50 ms.
-//   - If the context has ended, Lock sends nothing. Its error is then both [ErrFailed] and the
-//     context's error and cause, so use errors.Is, also for [ErrExtendFailed].
+//   - Lock is woken by a release, and also polls after each delay, which is at least a millisecond.
+//     Its last try comes when the delays are over, and the round trips that redsync's tries would have
+//     taken. If a majority fails permanently, as with a wrong password, it returns at once.
+//   - A try has no time limit but the node timeout, unless you set [WithTimeoutFactor].
+//   - If the context has ended, Lock sends nothing. An error that a context causes is also the
+//     context's error and cause, so use errors.Is, also for [ErrFailed] and [ErrExtendFailed].
 //   - A try that fails or is cancelled is cleaned up until the nodes confirm it, even if the
 //     context ends.
 //   - During the pause of a guard, Lock waits only as long as its tries last, also with
@@ -74,8 +81,7 @@
 //     was never held or is gone from a majority, because others may have had it.
 //   - Extend never shortens the TTL of the keys. Until goes by the mutex's expiry.
 //   - Unlock deletes the lock even if its context has ended. It returns true if a majority replied
-//     and nothing shows that the lock was lost before. It returns [ErrLockAlreadyExpired] if others
-//     have the lock by now, or the mutex was never locked.
+//     and nothing shows that the lock was lost before.
 //
 // # Names and values
 //
@@ -89,5 +95,6 @@
 //     begins with "redlock:"; a value longer than 256 bytes; an expiry below 10 ms or above 366
 //     days; a drift factor outside [0, 1); a timeout factor that is not positive.
 //
+// [short list]: https://github.com/redquorum/go-redlock/blob/main/docs/migrating.md#from-redsync
 // [rights]: https://github.com/redquorum/go-redlock/blob/main/docs/setup.md#users-and-acls
 package redsync

@@ -85,6 +85,15 @@ func lockError(err error, nodes int) error {
 	return err // no matter of votes
 }
 
+// errNoReply is the cause for a node that was silent for as long as a try could wait, which can be less
+// than the node timeout.
+var errNoReply error = noReply{}
+
+type noReply struct{}
+
+func (noReply) Error() string { return "no reply in time" }
+func (noReply) Unwrap() error { return pool.ErrTimeout }
+
 // votes is what the nodes have said to an operation that failed.
 type votes struct {
 	refused  []int
@@ -122,7 +131,7 @@ func votesIn(err error, nodes int) (v votes) {
 	// A node that has not replied yet is to blame only if a quorum has depended on it.
 	if failed.Ended != nil || failed.Granted < failed.Quorum && failed.Granted+len(pending) >= failed.Quorum {
 		for _, i := range pending {
-			failures = append(failures, &RedisError{i, cmp.Or(failed.Ended, pool.ErrTimeout)})
+			failures = append(failures, &RedisError{i, cmp.Or(failed.Ended, errNoReply)})
 		}
 	}
 	v.failures = errors.Join(failures...)

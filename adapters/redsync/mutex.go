@@ -107,7 +107,7 @@ func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 	case err == nil:
 		return true, nil
 	case errors.Is(err, redlock.ErrLost):
-		return false, m.whyGone(ctx, value)
+		return false, m.whyGone(ctx, value, err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,58 +117,55 @@ func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 	return false, m.failedNodes(err)
 }
 
+// unlock deletes the lock with a value. k is that lock, unless only the value is known.
 func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error {
 	if k != nil && k.Validity() > 0 {
 		return k.Release(ctx)
 	}
-	// Nobody else can have had the lock if a quorum still has the value: that of this
-	// mutex, or extended by another with the value.
-	resumed, err := m.resume(ctx, value, redlock.WithMinValidity(0))
+	locker, options, err := m.begin()
 	switch {
+	case err == nil && value == "":
+		return errNotHeld
 	case err == nil:
-		err = resumed.Release(ctx)
-	case ctx.Err() != nil || errors.Is(err, redlock.ErrLost) || errors.Is(err, redlock.ErrNoQuorum):
-		m.discard(value) // in the background
+		// Nobody else can have had the lock if a quorum still has the value: that of this mutex, or
+		// extended by another with the value.
+		err = compat.Delete(ctx, locker, m.name, value, options...)
 	}
-	if errors.Is(err, redlock.ErrNoQuorum) { // The release is only sent: the nodes have had their time.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		cancel()
+	if k == nil || err == nil && m.genValueFunc != nil { // A second release could meet the next lock with that value.
+		return err
 	}
-	if k != nil && (err != nil || m.genValueFunc == nil) { // its commands may have been delayed, and then need cleaning up
-		switch left := k.Release(ctx); {
-		case errors.Is(err, redlock.ErrClosed):
-			return left
-		case errors.Is(err, redlock.ErrLost) && !errors.Is(left, redlock.ErrLost):
-			return nil // the Unlock before has deleted it
-		}
+	if errors.Is(err, redlock.ErrClosed) {
+		return k.Release(ctx)
+	}
+	// Commands of k may have been delayed, and then need cleaning up. Nobody waits for that.
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	if left := k.Release(ended); errors.Is(err, redlock.ErrLost) && !errors.Is(left, redlock.ErrLost) {
+		return nil // the Unlock before has deleted it
 	}
 	return err
 }
 
+var errNotHeld = fmt.Errorf("%w: not held", redlock.ErrLost)
+
 // whyGone returns the error of Unlock for a lock that no quorum has. The reply to a release does not
 // tell a missing key from another's, so it asks the nodes.
-func (m *Mutex) whyGone(ctx context.Context, value string) error {
-	status, err := m.inspect(ctx, nil)
-	if err != nil {
-		return ErrLockAlreadyExpired
-	}
-	var taken []int
-	all := []error{ErrLockAlreadyExpired}
-	for i, n := range status.Nodes {
-		if n.Err != nil {
-			all = append(all, nodeError(i, n.Err))
-		} else if n.Token() != "" && n.Token() != value {
-			taken, all = append(taken, i), append(all, &ErrNodeTaken{i})
+func (m *Mutex) whyGone(ctx context.Context, value string, lost error) error {
+	var v votes
+	tokens := compat.Tokens(ctx, m.redsync.core.locker, m.name)
+	for i, token := range tokens {
+		if token != "" && token != value {
+			v.refused = append(v.refused, i)
 		}
 	}
-	switch {
-	case len(taken) >= status.Quorum:
-		return &ErrTaken{taken}
-	case len(all) == 1:
-		return ErrLockAlreadyExpired // by itself: programs compare
+	v.held, v.failures = len(v.refused) > len(tokens)/2, votesIn(lost, len(tokens)).failures
+	switch rest := v.err(); {
+	case v.held:
+		return rest
+	case rest != nil:
+		return errors.Join(ErrLockAlreadyExpired, rest)
 	}
-	return errors.Join(all...)
+	return ErrLockAlreadyExpired // by itself: programs compare
 }
 
 // failedNodes returns a *[RedisError] for each node that is to blame for err, or else err itself.
@@ -307,24 +304,16 @@ func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, e
 	return said.Granted >= said.Quorum, votesIn(said, len(said.Nodes)).err()
 }
 
-// resume returns the lock that is held under a value. That it had to be
-// extended for that is no harm.
-func (m *Mutex) resume(ctx context.Context, value string, more ...redlock.LockOption) (*redlock.Lock, error) {
+// resume extends the lock that is held under a value, and returns it.
+func (m *Mutex) resume(ctx context.Context, value string) (*redlock.Lock, error) {
 	locker, options, err := m.begin()
 	if err != nil {
 		return nil, err
 	}
 	if value == "" {
-		return nil, fmt.Errorf("%w: not held", redlock.ErrLost)
+		return nil, errNotHeld
 	}
-	return locker.Resume(ctx, []string{m.name}, value, append(options, more...)...)
-}
-
-// discard deletes what is left of a lock that could not be resumed.
-func (m *Mutex) discard(value string) {
-	if locker, err := m.redsync.start(); err == nil {
-		compat.Discard(locker, m.name, value, m.expiry, m.like())
-	}
+	return locker.Resume(ctx, []string{m.name}, value, options...)
 }
 
 // begin returns what it takes to begin an operation.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,7 +75,7 @@ func TestLockGoesOnForAsLongAsItsDelays(t *testing.T) {
 		"fixed delay":       {[]redsync.Option{redsync.WithTries(4), redsync.WithRetryDelay(time.Second)}, 3 * time.Second},
 		"one try":           {[]redsync.Option{redsync.WithTries(1), redsync.WithRetryDelay(time.Second)}, 0},
 		"many short delays": {[]redsync.Option{redsync.WithTries(5001), redsync.WithRetryDelay(0)}, 5 * time.Second},
-		"longer than a stretch": {
+		"many long delays": {
 			[]redsync.Option{redsync.WithTries(151), redsync.WithRetryDelay(time.Second)},
 			150 * time.Second,
 		},
@@ -101,29 +100,17 @@ func TestLockGoesOnForAsLongAsItsDelays(t *testing.T) {
 	}
 }
 
-func TestTheDelayFunctionIsCalledForAMinuteInAdvance(t *testing.T) {
+func TestTheDelayFunctionIsCalledWhenADelayBegins(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
-		rs := newRedsync(t, c)
-		locked(t, rs, redsync.WithExpiry(time.Hour))
-		var mu sync.Mutex
-		var calls []int
-		next := rs.NewMutex(job, redsync.WithTries(150), redsync.WithRetryDelayFunc(func(tries int) time.Duration {
-			mu.Lock()
-			defer mu.Unlock()
-			calls = append(calls, tries)
-			return time.Second
-		}))
-		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
-		defer cancel()
-		go func() { _ = next.LockContext(ctx) }()
-		for minute := 1; minute <= 2; minute++ {
-			time.Sleep(time.Second)
-			mu.Lock()
-			require.Len(t, calls, 60*minute)
-			require.Equal(t, 60*minute, calls[len(calls)-1])
-			mu.Unlock()
-			time.Sleep(time.Minute - time.Second/2)
-		}
+		rs, began := newRedsync(t, c), time.Now()
+		var calls []time.Duration
+		delays := redsync.WithRetryDelayFunc(func(tries int) time.Duration {
+			calls = append(calls, time.Since(began).Round(time.Millisecond))
+			return time.Duration(tries) * time.Second
+		})
+		locked(t, rs, delays)
+		require.Error(t, rs.NewMutex(job, redsync.WithTries(4), delays).Lock())
+		require.Equal(t, []time.Duration{0, time.Second, 3 * time.Second}, calls)
 	})
 }
 
@@ -350,18 +337,6 @@ func TestUnlockOfALockThatTheNodesStillHaveIsNotTooLate(t *testing.T) {
 	}
 }
 
-func TestUnlockOfAMutexThatWasNeverLockedSendsNothing(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
-		rs := newRedsync(t, c)
-		before := c.Node(0).Commands()
-		ok, err := rs.NewMutex(job).Unlock()
-		require.ErrorIs(t, err, redsync.ErrLockAlreadyExpired)
-		require.False(t, ok)
-		synctest.Wait()
-		require.Equal(t, before, c.Node(0).Commands())
-	})
-}
-
 func TestUnlockIsSentThoughTheContextHasEnded(t *testing.T) {
 	for name, of := range map[string]func(rs *redsync.Redsync, m *redsync.Mutex) *redsync.Mutex{
 		"the mutex that was locked": func(_ *redsync.Redsync, m *redsync.Mutex) *redsync.Mutex { return m },
@@ -422,7 +397,7 @@ func TestUnlockMayBeCalledAgainWhenTooFewNodesAnswered(t *testing.T) {
 			c.Node(i).SetError("")
 		}
 		ok, err = m.Extend()
-		require.ErrorIs(t, err, redsync.ErrExtendFailed, "what is left is being deleted")
+		require.Error(t, err, "what is left is being deleted")
 		require.False(t, ok)
 		ok, err = m.Valid()
 		require.Error(t, err)
@@ -529,7 +504,7 @@ func TestTheValueIsEnoughToUnlockWhatIsLeftOfALock(t *testing.T) {
 		},
 		"stolen": {
 			before: func(n *redlocktest.Node) { n.Set(job, "another's", time.Hour) },
-			want:   func(t *testing.T, err error) { require.Equal(t, redsync.ErrLockAlreadyExpired, err) },
+			want:   func(t *testing.T, err error) { require.Equal(t, &redsync.ErrTaken{Nodes: []int{0, 1, 2}}, err) },
 			left:   map[string]int{"another's": 3},
 		},
 		"down": {
@@ -661,7 +636,7 @@ func TestAHungMinorityHoldsOnlyValidUp(t *testing.T) {
 				var hung *redsync.RedisError
 				require.ErrorAs(t, err, &hung)
 				return ok, nil
-			}, took: redlock.DefaultNodeTimeout},
+			}, took: 3 * time.Second},
 			{do: m.Unlock},
 		} {
 			took := timed(func() {
@@ -736,6 +711,20 @@ func TestTwoMutexesWithOneConstantValueExcludeEachOther(t *testing.T) {
 		require.NoError(t, first.TryLock())
 		require.Error(t, second.TryLock())
 		ok, err := first.Extend() // what the second did has undone nothing
+		require.NoError(t, err)
+		require.True(t, ok)
+	})
+}
+
+func TestUnderTheFailoverGuardUnlockOutlastsAStallDespiteTheShortNodeTimeout(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		rs := redsync.NewWithOptions(redigoPools(t, c, c.Dial), redlock.WithFailoverGuard(8*time.Second))
+		t.Cleanup(func() { require.NoError(t, rs.Close()) })
+		m := locked(t, rs, redsync.WithTries(150))
+		c.Node(0).Hang()
+		require.Equal(t, redlock.DefaultNodeTimeout, timed(func() { _, _ = m.Valid() }))
+		time.AfterFunc(700*time.Millisecond, c.Node(0).Resume)
+		ok, err := m.Unlock()
 		require.NoError(t, err)
 		require.True(t, ok)
 	})

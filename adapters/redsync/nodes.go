@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 
 	redigo "github.com/gomodule/redigo/redis"
 
@@ -58,7 +57,7 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 	config.RestartGuard = 0 // does not count; see [redis.Pool]
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-		if hasGuard(opts) {
+		if g := compat.GuardsOf(opts); g.Restart || g.Failover {
 			return node{}, fmt.Errorf("%w: the restart and failover guards cannot work through a pool's own connections: "+
 				"use NewAddressPool, an unwrapped client, or NewFailoverClient of adapters/goredis", redlock.ErrConfig)
 		}
@@ -77,19 +76,6 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 	}
 	n.config = config
 	return n, nil
-}
-
-// hasGuard reports whether the options turn a guard on. Options are opaque, but NewWithNodes, which
-// does not connect, accepts a node that asks for a guard only if they do.
-func hasGuard(opts []redlock.Option) bool {
-	for _, n := range []pool.Config{{RestartGuard: time.Nanosecond}, {FailoverGuard: time.Nanosecond}} {
-		n.Redigo = new(redigo.Pool)
-		if locker, err := redlock.NewWithNodes([]pool.Config{n}, opts...); err == nil {
-			_ = locker.Close() // It has done nothing.
-			return true
-		}
-	}
-	return false
 }
 
 // redigoDialer dials as the redigo pool that p has at that time does. The Locker cannot use a

@@ -39,7 +39,7 @@ func TestATryThatTookLongerThanTheTimeoutFactorHasFailed(t *testing.T) {
 			c.Node(i).SetReplyDelay(100 * time.Millisecond)
 		}
 		short := rs.NewMutex(job, redsync.WithExpiry(9*time.Second), redsync.WithTimeoutFactor(0.01))
-		took := timed(func() { require.ErrorIs(t, short.TryLock(), redsync.ErrFailed) })
+		took := timed(func() { require.ErrorAs(t, short.TryLock(), new(*redsync.RedisError)) })
 		require.Less(t, took, 95*time.Millisecond+25*time.Millisecond)
 		time.Sleep(time.Second)
 		requireFree(t, c)
@@ -55,7 +55,7 @@ func TestATryMayTakeFiftyMillisecondsHoweverShortTheExpiry(t *testing.T) {
 		for i := range 3 {
 			c.Node(i).SetReplyDelay(49 * time.Millisecond)
 		}
-		require.NoError(t, rs.NewMutex(job, redsync.WithExpiry(time.Second/2)).TryLock())
+		require.NoError(t, rs.NewMutex(job, redsync.WithExpiry(time.Second/2), redsync.WithTimeoutFactor(0.01)).TryLock())
 	})
 }
 
@@ -120,7 +120,7 @@ func TestCleaningUpAfterALostTryDeletesNoLaterLockWithTheSameValue(t *testing.T)
 		try := func() error { return rs.NewMutex(job, redsync.WithGenValueFunc(constant)).TryLock() }
 		require.NoError(t, rs.NewMutex("warm-up").TryLock())
 		for i := range 3 {
-			c.Node(i).SetDelay(time.Second)
+			c.Node(i).SetDelay(4 * time.Second)
 		}
 		require.Error(t, try())
 		for i := range 3 {

@@ -95,7 +95,7 @@ func (h *handle) nodes() int {
 	if h == nil || h.core == nil {
 		return 0
 	}
-	return len(h.core.locker.Nodes())
+	return len(h.core.nodes)
 }
 
 // Close ends background work. redsync has no such method. Mutexes that are locked later

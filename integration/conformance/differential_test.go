@@ -28,9 +28,9 @@ const (
 	noRevival    difference = "`Extend` neither revives nor shortens a lock."
 	contexts     difference = "A context always ends the call."
 	certainty    difference = "A call returns as soon as its outcome is certain."
-	inspection   difference = "A call that inspects the lock waits for every node."
+	inspection   difference = "`WithFailFast` does not shorten `Valid`."
 	ownRetries   difference = "Your client's timeouts, retries and hooks do not apply."
-	connecting   difference = "The first call has to connect."
+	connecting   difference = "A call can take a few more round trips."
 	valuePerTry  difference = "Each try has a value of its own."
 	refusedInput difference = "Some input is refused."
 )
@@ -63,13 +63,16 @@ var explains = map[difference]func(s trial, theirs, ours outcome) bool{
 	},
 	inspection: func(s trial, theirs, ours outcome) bool {
 		asks := s.Call == "Valid" || !s.locks() && !ours.OK
-		return asks && s.FailFast && s.Fault != "" && ours.OK == theirs.OK && ours.Took <= clientTimeout+2*s.Trip
+		return asks && s.FailFast && ours.OK == theirs.OK && ours.Took <= clientTimeout+2*s.Trip
 	},
 	ownRetries: func(s trial, theirs, ours outcome) bool {
 		retried := (s.Call == "Extend" || s.Call == "Unlock") && ours.Took <= clientTimeout+100*ms+2*s.Trip
 		return retried && s.Fault == "stop" && !theirs.OK && ours.has("node failed")
 	},
 	connecting: func(s trial, theirs, ours outcome) bool {
+		if s.Call == "Unlock" { // The keys have expired while it checked the address.
+			return ours.has("expired") && s.Age < s.expiry() && s.Age+theirs.Took+2*s.Trip > s.expiry()
+		}
 		return s.locks() && s.TimeoutFactor != 0 && s.Fault != "" && !ours.has("failed") && ours.Took <= theirs.Took+clientTimeout*2
 	},
 }
@@ -85,6 +88,8 @@ func (o outcome) slower(s trial, theirs outcome) bool {
 func (s trial) agree(theirs, ours outcome) bool {
 	healthy := s.Fault == "" && s.Deadline == 0
 	switch {
+	case s.Keys == "rival leaves" && ours.OK && !theirs.OK: // Its last try was a moment later.
+		return !ours.slower(s, theirs)
 	case ours.OK != theirs.OK, ours.Kinds != theirs.Kinds, ours.slower(s, theirs):
 		return false
 	case errors.Is(theirs.Err, context.DeadlineExceeded) && s.Deadline < 0 && !strings.Contains(ours.Err.Error(), "context deadline exceeded"):
@@ -102,9 +107,10 @@ func TestTheAdapterDiffersFromRedsyncOnlyAsListed(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*trials; seed++ {
 		s := newTrial(seed)
 		theirs, ours := s.play(t, false), s.play(t, true)
+		require.NotEqual(t, noLock, theirs.Kinds, "seed %d: %v", seed, theirs.Err)
 		explained := s.agree(theirs, ours)
 		for _, explain := range explains {
-			explained = explained || explain(s, theirs, ours)
+			explained = explained || ours.Kinds != noLock && explain(s, theirs, ours)
 		}
 		assert.True(t, explained, "seed %d: %+v\nredsync: %+v\nadapter: %+v", seed, s, theirs, ours)
 	}

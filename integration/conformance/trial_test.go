@@ -32,6 +32,7 @@ const (
 	clientTimeout = 3 * time.Second
 	stallTime     = 700 * ms
 	forever       = time.Hour
+	noLock        = "no lock to begin with" // the kind of an outcome whose preparation has failed
 )
 
 // A trial is one call of a mutex under some conditions. It is played on both libraries in virtual
@@ -178,8 +179,11 @@ func (s trial) play(t *testing.T, onAdapter bool) (o outcome) {
 		}
 		m := newMutex("job", s.options(&o.Delays))
 		if !s.locks() {
-			warmUp(t, newMutex("warm", []option{expiry(time.Minute)}))
-			require.NoError(t, m.TryLock())
+			if o.Err = cmp.Or(warmUp(newMutex("warm", []option{expiry(time.Minute)})), m.TryLock()); o.Err != nil {
+				o.Kinds = noLock
+				time.Sleep(time.Minute)
+				return
+			}
 			time.Sleep(s.Age + ms)
 		}
 		s.disturb(c)
@@ -202,14 +206,12 @@ func (s trial) play(t *testing.T, onAdapter bool) (o outcome) {
 }
 
 // warmUp connects, and makes the nodes know the scripts.
-func warmUp(t *testing.T, m mutex) {
-	t.Helper()
-	require.NoError(t, m.TryLock())
-	_, err := m.Extend()
-	require.NoError(t, err)
-	_, err = m.Unlock()
-	require.NoError(t, err)
+func warmUp(m mutex) error {
+	locked := m.TryLock()
+	_, extended := m.Extend()
+	_, unlocked := m.Unlock()
 	time.Sleep(10 * time.Second)
+	return cmp.Or(locked, extended, unlocked)
 }
 
 func (s trial) disturb(c *redlocktest.Cluster) {

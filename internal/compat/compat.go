@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"context"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
@@ -30,15 +31,18 @@ func WithLeastTTL(ttl time.Duration) redlock.LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.TTL = max(c.TTL, (ttl + time.Millisecond - 1).Truncate(time.Millisecond)) })
 }
 
-// HasFailoverGuard reports whether the options turn that guard on.
-func HasFailoverGuard(opts []redlock.Option) bool {
+// Guards says which guards are on.
+type Guards struct{ Restart, Failover bool }
+
+// GuardsOf returns the guards that the options turn on.
+func GuardsOf(opts []redlock.Option) Guards {
 	var c config.Locker
 	for _, o := range opts {
 		if o != nil {
 			c.Apply(o)
 		}
 	}
-	return c.Node.FailoverGuard > 0
+	return Guards{Restart: c.Node.RestartGuard > 0, Failover: c.Node.FailoverGuard > 0}
 }
 
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.
@@ -50,6 +54,18 @@ func WithEvenNodes() redlock.Option {
 // retries where a node does not reply, unless r has a DrawToken. It does nothing after Close.
 func Discard(l *redlock.Locker, name, token string, ttl time.Duration, r Rules) {
 	node.SetOf(l).Locks.Discard(name, token, ttl, r)
+}
+
+// Delete is [Discard] with the options of the lock, and waits for the outcome until ctx ends. It
+// returns the errors of [redlock.Lock.Release]: ErrLost if too few nodes had the token.
+func Delete(ctx context.Context, l *redlock.Locker, name, token string, opts ...redlock.LockOption) error {
+	return node.SetOf(l).Locks.(node.Deleter[redlock.LockOption]).Delete(ctx, name, token, opts...)
+}
+
+// Tokens returns the value that each node has for name, or "" if it has none or does not reply. Once
+// a quorum has replied, it waits only a few round trips for the others.
+func Tokens(ctx context.Context, l *redlock.Locker, name string) []string {
+	return node.SetOf(l).Locks.Tokens(ctx, name)
 }
 
 // Access is how to dial a server and log in there.

@@ -22,6 +22,14 @@ type Locks interface {
 	Contended(name string) bool
 	// Discard deletes the key of name wherever it holds the token, like that of a failed attempt.
 	Discard(name, token string, ttl time.Duration, rules config.Compat)
+	// Tokens returns the value that each node has for name, or "".
+	Tokens(ctx context.Context, name string) []string
+}
+
+// Deleter is implemented by [Set.Locks], for redlock.LockOption.
+type Deleter[Option any] interface {
+	// Delete is Discard, but waits for the outcome as a release does.
+	Delete(ctx context.Context, name, token string, opts ...Option) error
 }
 
 // PermitLimit is how many permits a semaphore may have.

@@ -44,6 +44,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.IntVar(&v.Node, "node", v.Node, "")
 	f.BoolVar(&v.Contended, "contended", v.Contended, "")
 	f.BoolVar(&v.PollOnly, "poll-only", v.PollOnly, "")
+	f.BoolVar(&s.waiter.AlwaysPoll, "always-poll", s.waiter.AlwaysPoll, "")
 	f.DurationVar(&v.UntilDeadline, "deadline", v.UntilDeadline, "")
 	f.DurationVar(&v.MinSleep, "min-sleep", v.MinSleep, "")
 	f.Func("granted", "", nodes(&e.Refusal.Granted))

@@ -196,6 +196,9 @@ func (w *Waiter) withoutQueue(v View) Step {
 func (w *Waiter) join() Step { return Step{Do: Join, Quiet: w.splitDelay} }
 
 func (w *Waiter) sleep(v View, d time.Duration, then Action) Step {
+	if w.AlwaysPoll && w.tried && d > w.MaxDelay { // poll
+		d, then = w.retryDelay(v), Try
+	}
 	w.onTimer = then
 	return Step{Do: Sleep, Until: v.Now + min(d, maxSleep)}
 }
