@@ -109,10 +109,10 @@ fault-matrix: check-go ## try every fault on real nodes, and print the matrix
 HISTORIES ?= 100000
 
 .PHONY: soak
-soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of held locks, slowness and turns
+soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of held locks, slowness, turns and jobs
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestHeldLocksAreKept$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 400 + 1))
-	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestWaitersTakeTurns|TestSlowIsNotFailed)$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 10 + 1))
+	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestWaitersTakeTurns|TestSlowIsNotFailed|TestAScheduledJobRunsOnce)$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 10 + 1))
 
 LENGTH ?= 1h
 

@@ -49,6 +49,6 @@ func TestTheErrorOfAnInterruptedWaitBeginsWithTheCauseOfTheContext(t *testing.T)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { cancel(errors.New("shutting down")) })
 		_, err := l.Acquire(ctx, job)
-		require.EqualError(t, err, `redlock: shutting down; "job" is held by web1 (waited 1s)`)
+		require.EqualError(t, err, `redlock: shutting down: context canceled; "job" is held by web1 (waited 1s)`)
 	})
 }
