@@ -87,12 +87,12 @@ func lockError(err error, nodes int) error {
 
 // errNoReply is the cause for a node that was silent for as long as a try could wait, which can be less
 // than the node timeout.
-var errNoReply error = noReply{}
+var errNoReply error = noReplyError{}
 
-type noReply struct{}
+type noReplyError struct{}
 
-func (noReply) Error() string { return "no reply in time" }
-func (noReply) Unwrap() error { return pool.ErrTimeout }
+func (noReplyError) Error() string { return "no reply in time" }
+func (noReplyError) Unwrap() error { return pool.ErrTimeout }
 
 // votes is what the nodes have said to an operation that failed.
 type votes struct {

@@ -42,10 +42,10 @@ var explains = map[difference]func(s trial, theirs, ours outcome) bool{
 		over := s.Age+max(theirs.Took, ours.Took)+s.Trip > s.expiry()*84/100
 		return !s.locks() && s.Call != "Unlock" && over && !ours.OK
 	},
-	noRevival: func(s trial, theirs, ours outcome) bool {
+	noRevival: func(s trial, _, ours outcome) bool {
 		return s.Call == "Extend" && s.SetNX && !ours.OK && s.Keys == "deleted" && s.On+s.Faulty >= s.quorum()
 	},
-	contexts: func(s trial, theirs, ours outcome) bool {
+	contexts: func(s trial, _, ours outcome) bool {
 		ended := s.Deadline != 0 && ours.Took == max(s.Deadline, 0) && errors.Is(ours.Err, context.DeadlineExceeded)
 		return ended && (!ours.has("failed") || s.Call == "Lock" && s.Tries != 1)
 	},
