@@ -142,8 +142,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 // which all clients choose the node of a queue.
 func (c *jobCall) hadFirstNode(m *miss) bool {
 	votes := refusedEvent(m).Refusal
-	first, _ := c.locker.queueNodes(c.keys[0], ^(votes.Granted | votes.Refused))
-	return votes.Granted.Has(first)
+	return votes.Granted.Has(c.locker.queues.FirstNode(c.keys[0], ^(votes.Granted | votes.Refused)))
 }
 
 // sleep waits until some time. A caller that has found no quorum also waits for the pacer.
