@@ -31,7 +31,7 @@ func (k *Lock) isWatchedLocked() bool {
 	return false
 }
 
-// wantsTurnLocked reports whether the agenda is to queue the lock for a check when that is due.
+// wantsTurnLocked reports whether a timer is to queue the lock for a check when that is due.
 func (k *Lock) wantsTurnLocked() bool { return k.isWatchedLocked() && k.check.place == nil }
 
 // checkDueLocked returns when the next check is due. The acquisition and each renewal count as one.

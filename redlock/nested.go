@@ -12,14 +12,14 @@ import (
 // selfBlocked returns the nodes at which ctx shows that the caller itself holds the key, through
 // another Locker whose nodes overlap with ours. The caller must not queue there: a node wakes nobody
 // while its key is held, and the waiters ahead are waiting for the caller.
-func (s *search) selfBlocked(ctx context.Context, key string) (blocked waiting.Nodes) {
+func (w *wait) selfBlocked(ctx context.Context, key string) (blocked waiting.Nodes) {
 	for lock := range lockctx.Under(ctx) {
 		k := lock.(*Lock)
-		bothRead := k.config.Shared && s.config.Shared
-		if k.locker == s.locker || bothRead || !slices.Contains(k.keys, key) || k.Validity() == 0 {
+		bothRead := k.config.Shared && w.config.Shared
+		if k.locker == w.locker || bothRead || !slices.Contains(k.keys, key) || k.Validity() == 0 {
 			continue
 		}
-		for i, ours := range s.locker.nodes {
+		for i, ours := range w.locker.nodes {
 			for _, theirs := range k.locker.nodes {
 				if sameServer(ours.Server(key), theirs.Server(key)) {
 					blocked |= 1 << i

@@ -16,7 +16,7 @@ type renewals struct {
 	failedAt time.Duration // when that renewal began
 	retryAt  time.Duration // the end of the backoff after it
 	interval time.Duration // how old the promises of a quorum get before they are renewed
-	renewAt  time.Duration // when the agenda begins the next renewal
+	renewAt  time.Duration // when the timer begins the next renewal
 	spread   spreading
 }
 
@@ -67,7 +67,7 @@ func (k *Lock) beginRoundLocked(now time.Duration) time.Duration {
 	return now
 }
 
-// renewsLocked reports whether the next renewal is the agenda's to begin.
+// renewsLocked reports whether a timer is to begin the next renewal.
 func (k *Lock) renewsLocked() bool {
 	return k.held && k.config.AutoRenew && (k.renewal == nil || k.renewal.settled)
 }
