@@ -8,141 +8,53 @@ import (
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/lockctx"
-	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/token"
 )
 
-// attemptWithToken draws a token and tries once to get the lock, by the algorithm in doc.go. A
-// failed attempt returns its Lock and a miss, or only a miss if it had no token.
-func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss) {
-	drawn, err := l.drawToken(t)
-	if err != nil {
-		return nil, &miss{abort: err}
-	}
-	k := l.newLock(t, drawn)
-	k.ask(ctx, "acquire", k.lease.Acquire)
-	m := k.conclude(ctx, k.whyNotAcquired)
-	if len(l.config.Observers) > 0 {
-		k.mu.Lock()
-		e := Attempted{Names: k.names, Shared: k.config.Shared, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: m.err()}
-		k.mu.Unlock()
-		l.notify(k.caller, e) //nolint:contextcheck // ctx also ends with WithMaxWait
-	}
-	return k, m
+// maxNames is how many names one lock may have.
+const maxNames = 128
+
+// Acquire gets the lock on name, waiting while others hold it until ctx ends, or
+// for [WithMaxWait]. A ctx that ends later does not end the lock.
+//
+// Unless you renew the lock or use [WithAutoRenew], it ends before its TTL is over: after 8.4 s of 10 s. [Locker.Do] renews it.
+//
+// It returns
+//   - ErrNoQuorum when too few nodes replied for longer than [WithOutageTolerance], or at
+//     once if their failures are permanent
+//   - ErrTaken or ErrNoQuorum after the only attempt, with WithMaxWait(0), or after [WithMaxAttempts]
+//   - the context's error and cause when ctx ended, or context.DeadlineExceeded after WithMaxWait. The error is also the
+//     outcome of the last attempt: usually ErrTaken, and ErrNoQuorum if the deadline passed while the nodes hung
+//   - ErrTaken at once if ctx is the context of this Locker's lock on name (see [Lock.Context]). With
+//     WithMaxWait, the error is also context.DeadlineExceeded, as if the caller had waited
+//   - ErrConfig if the name or an option makes no sense, and ErrClosed after Close.
+func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
+	return l.lock(ctx, []string{name}, opts, true)
 }
 
-// drawToken returns the token of an attempt: a new one, or what an adapter wants.
-func (l *Locker) drawToken(t *target) (string, error) {
-	if t.config.Compat.DrawToken == nil {
-		return token.New(t.config.Owner), nil
-	}
-	chosen, err := t.config.Compat.DrawToken()
-	if err != nil {
-		return "", err
-	}
-	return chosen, checkToken(chosen)
+// TryAcquire makes exactly one attempt. It returns ErrTaken when others hold the lock and ErrNoQuorum when too few nodes
+// replied. If others have waited for the lock within the last second, it first lets them pass, for a few round trips. As
+// with Acquire, the lock ends before its TTL is over unless you renew it.
+//
+// Contenders that try in the same moment can split the votes. Then each of them gets ErrTaken. Where one must get the
+// lock, use Acquire or Do with [WithMaxWait], or [Locker.DoOnce] for a job that starts on many replicas at once.
+func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
+	return l.lock(ctx, []string{name}, opts, false)
 }
 
-func checkToken(chosen string) error {
-	if chosen == "" || len(chosen) > token.Longest {
-		return config.Errorf("token of %d bytes: want 1 to %d", len(chosen), token.Longest)
-	}
-	if scripts.IsShared(chosen) {
-		return config.Errorf("the marker of a shared lock is no token")
-	}
-	return nil
+// AcquireAll gets the locks on all names at once, as one [Lock], or none of them, waiting as [Locker.Acquire] does.
+// Order and duplicates do not matter, and two callers with overlapping names cannot deadlock: nobody holds some names
+// while waiting for others. It waits until all of them are free at the same moment, so it can starve
+// beside steady users of the names. At most 128 names.
+// On a Redis Cluster they need a common hash tag, as in "{account}:1" and "{account}:2".
+//
+// As with Acquire, the lock ends before its TTL is over unless you renew it.
+func (l *Locker) AcquireAll(ctx context.Context, names []string, opts ...LockOption) (*Lock, error) {
+	return l.lock(ctx, slices.Clone(names), opts, true)
 }
 
-// settleAttemptLocked returns the attempt's done channel if the lease has decided it.
-func (k *Lock) settleAttemptLocked() chan struct{} {
-	a := k.attempt
-	if a.settled || k.lease.Phase < lease.Held {
-		return nil
-	}
-	a.settled = true
-	return a.done
-}
-
-// ask sends the first command of a lock. It returns when the outcome is certain, or when it
-// would come too late: the TTL may be shorter than the node timeout.
-func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
-	done, useful := make(chan struct{}), max(k.lease.TTL-k.lease.Drift, k.lease.Floor.Valid)-k.config.MinValidity
-	k.step(func(now time.Duration) {
-		k.attempt = k.newRequest(op, now)
-		k.attempt.done, k.attempt.waitsUntil = done, now+min(useful, k.tolerates)
-		k.sendLocked(now, first(now))
-		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
-	})
-	var overdue <-chan time.Time
-	if useful < k.locker.config.Node.Timeout {
-		overdue = time.After(useful - (k.locker.now() - k.attempt.began))
-	}
-	k.locker.await(ctx, done, overdue)
-}
-
-// conclude decides whether the caller gets the lock, and returns why not. Then the attempt is cleaned
-// up, without waiting for the nodes. If it was to resume a lock, the keys stay.
-func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.Phase) (detail string, outcome error)) *miss {
-	k.mu.Lock()
-	now := k.readLocked()
-	phase := k.lease.Phase
-	// A caller whose ctx has ended gets no lock, even if it was won in the same
-	// moment: the caller may ignore the result, and releasing is safe.
-	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.config.MinValidity, 1) {
-		k.held, k.attempt.done = true, nil
-		k.drawIntervalLocked()
-		k.sendLocked(now, k.lease.Accept(now))
-		k.settleAndUnlock(now)
-		return nil
-	}
-	r := k.confirm
-	k.mu.Unlock()
-
-	defer k.step(func(now time.Duration) { k.deleteLocked(now, 0) })
-	detail, outcome := "the fencing number could not be confirmed", ErrNoQuorum
-	if r == nil || phase == lease.Held { // it did not fail
-		r = k.attempt
-		detail, outcome = whyNot(ctx, phase)
-	}
-	m := r.failure()
-	m.took = k.locker.now() - k.attempt.began
-	switch m.Ended = lockctx.Ended(ctx); {
-	case m.Ended != nil:
-	case k.locker.isClosed(): // the votes so far prove nothing
-		m.Outcome = ErrClosed
-	default:
-		m.Outcome, m.Detail = outcome, detail
-	}
-	return m
-}
-
-// Details of errors that several operations share.
-const (
-	keysGone = "the key was deleted, or another client has taken it"
-	tooLate  = "the nodes replied so late that too little of the TTL was left"
-)
-
-// restTimeout is how long an attempt waits for pending replies after nodes have failed. These replies
-// tell an outage from contention, and the error can say what is wrong with each node.
-const restTimeout = 25 * time.Millisecond
-
-// whyNotAcquired returns why an attempt has failed that had got as far as phase.
-func (k *Lock) whyNotAcquired(ctx context.Context, phase lease.Phase) (detail string, outcome error) {
-	t := k.attempt.tally()
-	if phase == lease.Ended && !t.Denied() && t.Doubtful() {
-		t = k.attempt.awaitRest(ctx, restTimeout)
-	}
-	switch ended := phase == lease.Ended; {
-	case ended && t.Refused > 0 && !t.Unavailable():
-		return "", ErrTaken
-	case t.Granted >= t.Quorum():
-		return tooLate, ErrNoQuorum
-	case ended:
-		return "", ErrNoQuorum
-	case t.Granted+t.Refused < t.Quorum():
-		return "too little of the TTL was left before enough nodes had replied", ErrNoQuorum
-	}
-	return "", ErrTaken
+// TryAcquireAll is AcquireAll with exactly one attempt. The error's Held tells which of the names others hold.
+func (l *Locker) TryAcquireAll(ctx context.Context, names []string, opts ...LockOption) (*Lock, error) {
+	return l.lock(ctx, slices.Clone(names), opts, false)
 }
 
 // Resume takes over a lock from another process, which passes on the names and the [Lock.Token].
@@ -192,4 +104,123 @@ func (k *Lock) whyNotResumed(ctx context.Context, phase lease.Phase) (detail str
 		return tooLate, ErrNoQuorum
 	}
 	return "", ErrNoQuorum
+}
+
+// target is what a caller wants to lock, and how.
+type target struct {
+	names  []string // sorted, each once
+	keys   []string
+	config *config.Lock
+	caller context.Context // for the observer only: it does not end with the lock
+	asked  time.Duration   // when the method was called
+
+	tolerates time.Duration // for how long the next attempt may wait for the failover guard; 0 for a single one
+	hasTurn   bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+	permit    *permit       // set if the lock is a permit of a semaphore
+}
+
+func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, waits bool) (*Lock, error) {
+	t, err := l.begin(ctx, "acquire", names, opts)
+	if err != nil {
+		return nil, err
+	}
+	defer l.ops.Done()
+	var k *Lock
+	var m *miss
+	switch {
+	case t.config.Once:
+		k, m = l.acquireJob(ctx, t)
+	case waits:
+		k, m = l.newLockWait(t).run(ctx)
+	default:
+		k, m = l.newLockWait(t).tryOnce(ctx)
+	}
+	return l.handOut(k, t, m)
+}
+
+// begin begins a method, unless there is a reason to send nothing. Without an error, ops.Done ends the method.
+func (l *Locker) begin(ctx context.Context, op string, names []string, opts []LockOption) (*target, error) {
+	ended := lockctx.Ended(ctx) // first: it panics if ctx is nil
+	if !l.ops.Enter() {
+		return nil, ErrClosed
+	}
+	t, err := l.target(ctx, names, opts)
+	if err == nil && ended != nil {
+		err = l.nothingSent(op, t.names).endedBy(ended).err()
+	}
+	if err != nil {
+		l.ops.Done()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (l *Locker) target(ctx context.Context, names []string, opts []LockOption) (*target, error) {
+	t := &target{config: &l.config.Lock, caller: ctx, asked: l.now()}
+	if len(opts) > 0 {
+		own := l.config.Lock
+		for i, o := range opts {
+			if o == nil {
+				return nil, config.Errorf("option %d is nil", i+1)
+			}
+			own.Apply(o)
+		}
+		if err := own.Validate(); err != nil {
+			return nil, err
+		}
+		t.config = &own
+	}
+	if err := l.config.CheckGuards(t.config); err != nil {
+		return nil, err
+	}
+	slices.Sort(names) // for Compact, and for callers in one local queue (see localKey)
+	t.names = slices.Compact(names)
+	if n := len(t.names); n == 0 || n > maxNames {
+		return nil, config.Errorf("%d names: want 1 to %d", n, maxNames)
+	}
+	if t.config.Shared && len(t.names) > 1 {
+		return nil, config.Errorf("WithShared(true): a lock on %d names cannot be shared", len(t.names))
+	}
+	t.keys = t.names
+	if l.config.KeyPrefix != "" {
+		t.keys = make([]string, len(t.names))
+	}
+	for i, name := range t.names {
+		key, err := l.config.Key(name)
+		if err != nil {
+			return nil, err
+		}
+		t.keys[i] = key
+	}
+	return t, nil
+}
+
+// handOut ends a method that acquires: the caller gets the lock, or the error. Only of a
+// lock that was handed out are its renewals, its loss and its release reported.
+func (l *Locker) handOut(k *Lock, t *target, m *miss) (*Lock, error) {
+	var err error
+	if m != nil {
+		m = m.after(l.now() - t.asked)
+		m.maxWaitOver = m.Ended != nil && t.caller.Err() == nil
+		err = m.err()
+	}
+	if len(l.config.Observers) > 0 {
+		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}
+		var lost *lossError // already: the process was paused
+		if err == nil {
+			k.step(func(now time.Duration) {
+				lost, _ = k.ended.(*lossError) //nolint:errorlint // it is one of ours
+				k.observed = true              // its loss is reported when it happens
+				e.Validity, e.FencingToken = k.validityLocked(now), k.lease.Number
+			})
+		}
+		l.notify(t.caller, e)
+		if lost != nil {
+			l.notify(t.caller, Lost{Names: k.names, Shared: k.config.Shared, Reason: lost.kind, Held: lost.held, Err: lost})
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return k, nil
 }

@@ -63,30 +63,6 @@ func (l *Locker) DoWith(
 	return err
 }
 
-// Shutdown ends the Locker gently. The contexts of all functions in [Locker.Do] end, with ErrClosed as their cause,
-// but they keep their locks until they return. Calls of Do that have no lock yet return ErrClosed. When all have
-// returned, or ctx ends, Shutdown calls [Locker.Close].
-//
-// It returns the error of ctx if that ended first. Release other locks before: Shutdown does not wait for them. To let
-// HTTP handlers finish their work, call [net/http.Server.Shutdown] before.
-func (l *Locker) Shutdown(ctx context.Context) error {
-	defer context.AfterFunc(ctx, l.cleanup.hurry)()
-	l.jobs.Close()
-	returned := make(chan struct{})
-	go func() { // it ends with the work
-		l.jobs.Wait()
-		close(returned)
-	}()
-	var late error
-	select {
-	case <-returned:
-	case <-ctx.Done():
-		late = fmt.Errorf("redlock: work under a lock had not ended when Shutdown gave up: %w", lockctx.Ended(ctx))
-	}
-	_ = l.Close() // it returns no error
-	return late
-}
-
 // guard runs fn under the lock. There is no recover: a panic goes on to the caller with its own stack.
 func (k *Lock) guard(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (err error) {
 	guarded, cancel := k.Context(ctx)

@@ -107,6 +107,9 @@ func (k *Lock) Token() string { return k.token.Reveal() }
 // Owner returns the label that the token carries.
 func (k *Lock) Owner() string { return token.Owner(k.Token()) }
 
+// Shared reports whether this is a reader's lock; see [WithShared].
+func (k *Lock) Shared() bool { return k.config.Shared }
+
 // FencingToken returns a number that is larger than that of every earlier holder of any of the lock's names, on the
 // conditions of [WithFencing]. It is 0 without WithFencing.
 func (k *Lock) FencingToken() uint64 {

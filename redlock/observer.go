@@ -144,32 +144,22 @@ func (l *Locker) observe(ctx context.Context, observe func(context.Context, any)
 	observe(ctx, e)
 }
 
-// handOut ends a method that acquires: the caller gets the lock, or the error. Only of a
-// lock that was handed out are its renewals, its loss and its release reported.
-func (l *Locker) handOut(k *Lock, t *target, m *miss) (*Lock, error) {
-	var err error
-	if m != nil {
-		m = m.after(l.now() - t.asked)
-		m.maxWaitOver = m.Ended != nil && t.caller.Err() == nil
-		err = m.err()
-	}
-	if len(l.config.Observers) > 0 {
-		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}
-		var lost *lossError // already: the process was paused
-		if err == nil {
-			k.step(func(now time.Duration) {
-				lost, _ = k.ended.(*lossError) //nolint:errorlint // it is one of ours
-				k.observed = true              // its loss is reported when it happens
-				e.Validity, e.FencingToken = k.validityLocked(now), k.lease.Number
-			})
-		}
-		l.notify(t.caller, e)
-		if lost != nil {
-			l.notify(t.caller, Lost{Names: k.names, Shared: k.config.Shared, Reason: lost.kind, Held: lost.held, Err: lost})
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return k, nil
-}
+// Renewed is the former name of [RenewDone].
+//
+// Deprecated: Use [RenewDone].
+type Renewed = RenewDone
+
+// Released is the former name of [ReleaseDone].
+//
+// Deprecated: Use [ReleaseDone].
+type Released = ReleaseDone
+
+// Reclaimed is the former name of [CleanedUp].
+//
+// Deprecated: Use [CleanedUp]. The field Undone is now Deleted.
+type Reclaimed = CleanedUp
+
+// NodeVote is the former name of the elements of an event's Votes.
+//
+// Deprecated: Use [NodeError]. The field Node is now Addr.
+type NodeVote = NodeError //nolint:errname // Existing programs use this name.

@@ -111,3 +111,14 @@ func (w *lockWait) leave(k *Lock) {
 	w.sawTaken = w.sawTaken || w.alone.takenSince(w.asked)
 	w.waiter, w.met = nil, false
 }
+
+// waitedBehindReader puts a refused reader into the local queue. It returns false if the reader is
+// the first there, and so must wait at the nodes for all. Otherwise it returns when the head has
+// won and shared its turn, or when this reader has become the head, or the wait is over.
+func (w *lockWait) waitedBehindReader(ctx context.Context) bool {
+	if w.queueUp(ctx, w.localKey()) {
+		return !w.local.last.CompareAndSwap(nil, w.last)
+	}
+	w.hasTurn = true
+	return true
+}

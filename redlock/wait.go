@@ -3,11 +3,17 @@ package redlock
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/job"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/waiting"
+	"github.com/redquorum/go-redlock/pool"
 )
 
 // This file is the loop of attempts, for locks, readers and permits alike. It has the maximum wait,
@@ -296,4 +302,124 @@ func (l *Locker) await(ctx context.Context, done <-chan struct{}, timeout <-chan
 	case <-ctx.Done():
 	case <-l.ops.Closing.Done():
 	}
+}
+
+// role returns how the caller waits.
+func (t *target) role() waiting.Role {
+	switch {
+	case t.config.Shared:
+		return waiting.Reader
+	case len(t.keys) > 1:
+		return waiting.WriterOfSeveral
+	}
+	return waiting.Writer
+}
+
+// probeEvery is how often a Locker retries during an outage, however many callers wait.
+const probeEvery = time.Millisecond
+
+// pacer spaces out the retries of callers that have found no quorum. It admits one every
+// probeEvery, and two more for each attempt that reaches a quorum. So the retries double with each
+// round trip once the nodes are back, and one success during an outage sets off no storm.
+type pacer struct {
+	head    chan struct{} // has a value while a caller is next; senders get in by their order
+	credits chan struct{} // has a value for each retry that need not wait
+}
+
+func newPacer() pacer {
+	return pacer{head: make(chan struct{}, 1), credits: make(chan struct{}, maxAttemptsInFlight)}
+}
+
+// reachedQuorum notes that a quorum has replied to an attempt.
+func (p pacer) reachedQuorum() {
+	for range 2 {
+		select {
+		case p.credits <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// awaitRetry returns when the pacer admits the caller, ctx ends or the Locker is closed.
+func (l *Locker) awaitRetry(ctx context.Context) {
+	select {
+	case l.pacer.head <- struct{}{}:
+		l.await(ctx, l.pacer.credits, time.After(probeEvery))
+		<-l.pacer.head
+	case <-ctx.Done():
+	case <-l.ops.Closing.Done():
+	}
+}
+
+// replyJitter is how much longer than usual a healthy node may take, as when a connection is being opened.
+const replyJitter = 50 * time.Millisecond
+
+// healthyReplyTime returns how long a node takes at most if nothing is wrong with it: a few of its
+// round trips, but no more than the node timeout.
+func (l *Locker) healthyReplyTime(node int, key string) time.Duration {
+	return min(4*l.nodes[node].Server(key).Stat().RoundTrip, l.config.Node.Timeout) + 5*time.Millisecond
+}
+
+// hangs reports whether the deadline of ctx has passed while a quorum was overdue, having been
+// silent for so long. A deadline can also cut short a healthy round trip, and a caller that cancels
+// has a reason of its own: neither is an outage.
+func (l *Locker) hangs(ctx context.Context, key string, silence time.Duration) bool {
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return false
+	}
+	usual := make([]time.Duration, len(l.nodes))
+	for node := range usual {
+		usual[node] = l.healthyReplyTime(node, key)
+	}
+	slices.Sort(usual)
+	return silence > usual[lease.Quorum(len(usual))-1]+replyJitter
+}
+
+// selfWait returns a miss if ctx ends with a lock of this Locker on one of the names. The wait
+// would then end before the name is free. The miss matches what waiting would have led to.
+func (l *Locker) selfWait(ctx context.Context, t *target) *miss {
+	for lock := range lockctx.EndsWith(ctx) {
+		k := lock.(*Lock)
+		own := slices.DeleteFunc(k.Names(), func(name string) bool { return !slices.Contains(t.names, name) })
+		if k.locker != l || len(own) == 0 {
+			continue
+		}
+		m := l.heldByOthers(t, own, 0)
+		m.Owner, m.Detail = k.Owner(), "the caller would wait for its own lock, and locks are not reentrant"
+		if t.config.MaxWait < config.Unlimited {
+			m.Ended = context.DeadlineExceeded
+		}
+		return m
+	}
+	return nil
+}
+
+// selfBlocked returns the nodes at which ctx shows that the caller itself holds the key, through
+// another Locker whose nodes overlap with ours. The caller must not queue there: a node wakes nobody
+// while its key is held, and the waiters ahead are waiting for the caller.
+func (w *wait) selfBlocked(ctx context.Context, key string) (blocked waiting.Nodes) {
+	for lock := range lockctx.Under(ctx) {
+		k := lock.(*Lock)
+		bothRead := k.config.Shared && w.config.Shared
+		if k.locker == w.locker || bothRead || !slices.Contains(k.keys, key) || k.Validity() == 0 {
+			continue
+		}
+		for i, ours := range w.locker.nodes {
+			for _, theirs := range k.locker.nodes {
+				if sameServer(ours.Server(key), theirs.Server(key)) {
+					blocked |= 1 << i
+				}
+			}
+		}
+	}
+	return blocked
+}
+
+// sameServer compares run ids, because a server can have several addresses. It falls back on the
+// addresses if a run id is unknown.
+func sameServer(a, b *pool.Pool) bool {
+	if x, y := a.Stat().Identity.Server, b.Stat().Identity.Server; x != 0 && y != 0 {
+		return x == y
+	}
+	return a.Host() == b.Host()
 }

@@ -1,0 +1,167 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lockctx"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+)
+
+// attempt tries once to get the lock. If it fails because connections were stale, it does not count,
+// and is made again on the new ones. A pool repeats other commands itself, but an acquisition needs a
+// new token: the lost command may still be executed, and is cleaned up like any other in doubt.
+func (l *Locker) attempt(ctx context.Context, t *target) (*Lock, *miss) {
+	k, m := l.attemptWithToken(ctx, t)
+	if m != nil && k != nil && k.attempt.lostToStaleConnections() && ctx.Err() == nil && !l.isClosed() {
+		k, m = l.attemptWithToken(ctx, t)
+	}
+	if m != nil {
+		return nil, m
+	}
+	return k, nil
+}
+
+// lostToStaleConnections reports whether votes were lost that new connections might bring, and
+// whether they could change the outcome.
+func (r *request) lostToStaleConnections() bool {
+	r.lock.mu.Lock()
+	defer r.lock.mu.Unlock()
+	return r.stale && !r.tallyLocked().Denied()
+}
+
+// attemptWithToken draws a token and tries once to get the lock, by the algorithm in doc.go. A
+// failed attempt returns its Lock and a miss, or only a miss if it had no token.
+func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss) {
+	drawn, err := l.drawToken(t)
+	if err != nil {
+		return nil, &miss{abort: err}
+	}
+	k := l.newLock(t, drawn)
+	k.ask(ctx, "acquire", k.lease.Acquire)
+	m := k.conclude(ctx, k.whyNotAcquired)
+	if len(l.config.Observers) > 0 {
+		k.mu.Lock()
+		e := Attempted{Names: k.names, Shared: k.config.Shared, Took: l.now() - k.attempt.began, Votes: k.attempt.votesLocked(), Err: m.err()}
+		k.mu.Unlock()
+		l.notify(k.caller, e) //nolint:contextcheck // ctx also ends with WithMaxWait
+	}
+	return k, m
+}
+
+// drawToken returns the token of an attempt: a new one, or what an adapter wants.
+func (l *Locker) drawToken(t *target) (string, error) {
+	if t.config.Compat.DrawToken == nil {
+		return token.New(t.config.Owner), nil
+	}
+	chosen, err := t.config.Compat.DrawToken()
+	if err != nil {
+		return "", err
+	}
+	return chosen, checkToken(chosen)
+}
+
+func checkToken(chosen string) error {
+	if chosen == "" || len(chosen) > token.Longest {
+		return config.Errorf("token of %d bytes: want 1 to %d", len(chosen), token.Longest)
+	}
+	if scripts.IsShared(chosen) {
+		return config.Errorf("the marker of a shared lock is no token")
+	}
+	return nil
+}
+
+// settleAttemptLocked returns the attempt's done channel if the lease has decided it.
+func (k *Lock) settleAttemptLocked() chan struct{} {
+	a := k.attempt
+	if a.settled || k.lease.Phase < lease.Held {
+		return nil
+	}
+	a.settled = true
+	return a.done
+}
+
+// ask sends the first command of a lock. It returns when the outcome is certain, or when it
+// would come too late: the TTL may be shorter than the node timeout.
+func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
+	done, useful := make(chan struct{}), max(k.lease.TTL-k.lease.Drift, k.lease.Floor.Valid)-k.config.MinValidity
+	k.step(func(now time.Duration) {
+		k.attempt = k.newRequest(op, now)
+		k.attempt.done, k.attempt.waitsUntil = done, now+min(useful, k.tolerates)
+		k.sendLocked(now, first(now))
+		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
+	})
+	var overdue <-chan time.Time
+	if useful < k.locker.config.Node.Timeout {
+		overdue = time.After(useful - (k.locker.now() - k.attempt.began))
+	}
+	k.locker.await(ctx, done, overdue)
+}
+
+// conclude decides whether the caller gets the lock, and returns why not. Then the attempt is cleaned
+// up, without waiting for the nodes. If it was to resume a lock, the keys stay.
+func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.Phase) (detail string, outcome error)) *miss {
+	k.mu.Lock()
+	now := k.readLocked()
+	phase := k.lease.Phase
+	// A caller whose ctx has ended gets no lock, even if it was won in the same
+	// moment: the caller may ignore the result, and releasing is safe.
+	if phase == lease.Held && ctx.Err() == nil && k.deadlineLocked()-now >= max(k.config.MinValidity, 1) {
+		k.held, k.attempt.done = true, nil
+		k.drawIntervalLocked()
+		k.sendLocked(now, k.lease.Accept(now))
+		k.settleAndUnlock(now)
+		return nil
+	}
+	r := k.confirm
+	k.mu.Unlock()
+
+	defer k.step(func(now time.Duration) { k.deleteLocked(now, 0) })
+	detail, outcome := "the fencing number could not be confirmed", ErrNoQuorum
+	if r == nil || phase == lease.Held { // it did not fail
+		r = k.attempt
+		detail, outcome = whyNot(ctx, phase)
+	}
+	m := r.failure()
+	m.took = k.locker.now() - k.attempt.began
+	switch m.Ended = lockctx.Ended(ctx); {
+	case m.Ended != nil:
+	case k.locker.isClosed(): // the votes so far prove nothing
+		m.Outcome = ErrClosed
+	default:
+		m.Outcome, m.Detail = outcome, detail
+	}
+	return m
+}
+
+// Details of errors that several operations share.
+const (
+	keysGone = "the key was deleted, or another client has taken it"
+	tooLate  = "the nodes replied so late that too little of the TTL was left"
+)
+
+// restTimeout is how long an attempt waits for pending replies after nodes have failed. These replies
+// tell an outage from contention, and the error can say what is wrong with each node.
+const restTimeout = 25 * time.Millisecond
+
+// whyNotAcquired returns why an attempt has failed that had got as far as phase.
+func (k *Lock) whyNotAcquired(ctx context.Context, phase lease.Phase) (detail string, outcome error) {
+	t := k.attempt.tally()
+	if phase == lease.Ended && !t.Denied() && t.Doubtful() {
+		t = k.attempt.awaitRest(ctx, restTimeout)
+	}
+	switch ended := phase == lease.Ended; {
+	case ended && t.Refused > 0 && !t.Unavailable():
+		return "", ErrTaken
+	case t.Granted >= t.Quorum():
+		return tooLate, ErrNoQuorum
+	case ended:
+		return "", ErrNoQuorum
+	case t.Granted+t.Refused < t.Quorum():
+		return "too little of the TTL was left before enough nodes had replied", ErrNoQuorum
+	}
+	return "", ErrTaken
+}
