@@ -184,8 +184,8 @@ func (k *Lock) counters(least uint64) scripts.Fencing {
 	return scripts.Fencing{Least: int64(max(least, 1)), TTL: max(counterTTL, 2*k.lease.LongestTTL())}
 }
 
-// A reader is a lock like any other, whose lease is carried out by other scripts. This file has
-// those, and the commands by which readers and writers take turns.
+// A reader is a lock like any other, whose lease is carried out by other scripts. The rest of this
+// file has those, and the bars with which a holder keeps stray readers out.
 
 // readerScript is [Lock.writerScript] for a reader, which is neither resumed nor confirmed.
 func (k *Lock) readerScript(c lease.Command) (*scripts.Call, replyReader) {

@@ -125,7 +125,7 @@ func (e *lossError) Unwrap() []error {
 	return []error{ErrLost, e.cause}
 }
 
-// This file words errors for the person who is on call. A text begins with the cause, goes on with
+// What follows words errors for the person who is on call. A text begins with the cause, goes on with
 // what has failed because of it, and ends with figures.
 
 // Error returns one line, such as `redlock: "deploy" is held by web1 (waited 1s)`.
