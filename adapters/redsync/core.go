@@ -2,6 +2,7 @@ package redsync
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
@@ -17,6 +18,11 @@ type core struct {
 
 	of    delegates
 	users int // how many Redsyncs share it, 0 if it is not shared; guarded by the mutex of the cores
+}
+
+// polls reports whether some node cannot wake waiters, because it is reached through its pool.
+func (c *core) polls() bool {
+	return slices.ContainsFunc(c.nodes, func(n node) bool { return n.through })
 }
 
 // delegates are what the nodes are made of, if that can be compared.

@@ -59,14 +59,14 @@ func (e RedisError) Unwrap() error { return e.Err }
 // nodeError returns what a node has said. go-redis finds out the kind of an error with functions that
 // want this method.
 func nodeError(node int, err error) *RedisError {
-	if reply, ok := err.(redigo.Error); ok { //nolint:errorlint // what is around it stays
-		err = answer{reply}
+	if reply := redigo.Error(""); errors.As(err, &reply) && err.Error() == reply.Error() { // Any text around it stays.
+		err = answer{err}
 	}
 	return &RedisError{node, err}
 }
 
 // answer is what a node answered as an error, for redigo and for go-redis.
-type answer struct{ reply redigo.Error }
+type answer struct{ reply error }
 
 func (a answer) Error() string { return a.reply.Error() }
 func (a answer) Unwrap() error { return a.reply }

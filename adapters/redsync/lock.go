@@ -1,10 +1,12 @@
 package redsync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"time"
@@ -49,20 +51,58 @@ func (m *Mutex) lockContext(ctx context.Context, tries int) error {
 	m.trying.Add(1)
 	defer m.trying.Add(-1)
 	ctx = orBackground(ctx)
-	k, err := m.waitOutDelays(ctx, locker, tries-1, options)
+	wait := m.waitOutDelays
+	if m.redsync.core.polls() {
+		wait = m.poll
+	}
+	k, err := wait(ctx, locker, tries-1, options)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrFailed, err)
 	case err == nil && k == nil:
-		k, err = locker.TryAcquire(ctx, m.name, options...)
+		k, err = m.try(ctx, locker, options)
 	}
 	if err != nil {
+		m.redsync.awaitRelays(ctx, m.name)
 		return lockError(err, m.redsync.nodes())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.holdLocked(k)
 	return nil
+}
+
+// try makes one try. If connecting has used up its time, it does not count: the program's own client
+// would usually be connected by now.
+func (m *Mutex) try(ctx context.Context, locker *redlock.Locker, options []redlock.LockOption) (*redlock.Lock, error) {
+	connected, began := hasConnected(locker), time.Now()
+	k, err := locker.TryAcquire(ctx, m.name, options...)
+	if !connected && errors.Is(err, redlock.ErrNoQuorum) && time.Since(began) < replyTimeout && mayPass(err) && hasConnected(locker) {
+		return locker.TryAcquire(ctx, m.name, options...)
+	}
+	return k, err
+}
+
+// poll is [Mutex.waitOutDelays] for nodes that wake nobody. Each caller tries by itself, as in redsync:
+// if only the first in the process did, the lock would be idle for most of each delay.
+func (m *Mutex) poll(ctx context.Context, locker *redlock.Locker, tries int, options []redlock.LockOption) (*redlock.Lock, error) {
+	for made := 1; made <= tries; made++ {
+		k, err := m.try(ctx, locker, options)
+		if !mayPass(err) {
+			return k, err
+		}
+		delay := m.delay
+		if m.delayFunc != nil {
+			delay = fixedDelay(m.delayFunc(made))
+		}
+		rollback := tryTime(locker) / 2 // redsync waits for it.
+		select {
+		case <-time.After(rollback + delay.shortest + rand.N(delay.longest-delay.shortest+1)):
+		case <-ctx.Done():
+			return locker.TryAcquire(ctx, m.name, options...) // It sends nothing, and words the error.
+		}
+	}
+	return nil, nil //nolint:nilnil // as in waitOutDelays
 }
 
 // waitOutDelays waits for the lock for as long as redsync takes for so many failed tries, each with
@@ -81,17 +121,24 @@ func (m *Mutex) waitOutDelays(ctx context.Context, locker *redlock.Locker, tries
 	}
 	// A free lock does not call the function, and the time to connect does not count.
 	if m.delayFunc != nil || !hasConnected(locker) {
-		if k, err := locker.TryAcquire(ctx, m.name, options...); !mayPass(err) {
+		if k, err := m.try(ctx, locker, options); !mayPass(err) {
 			return k, err
 		}
 	}
+	var refusal time.Duration // how long the last one took; a new connection may not know its round trip
 	for began := time.Now(); ; {
-		if left := total + times(tryTime(locker), drawn) - time.Since(began); left > 0 {
+		if left := total + times(cmp.Or(tryTime(locker), 2*refusal), drawn) - time.Since(began); left > 0 {
 			k, err := locker.Acquire(ctx, m.name, append(slices.Clip(options), redlock.WithMaxWait(left),
 				redlock.WithRetryDelay(delay.shortest, delay.longest), redlock.WithOutageTolerance(math.MaxInt64),
 				redlock.WithWaitForGuard(false))...)
-			if failed := (*redlock.QuorumError)(nil); ctx.Err() != nil || !errors.As(err, &failed) || failed.Ended == nil {
+			var failed *redlock.QuorumError
+			if ctx.Err() != nil || !errors.As(err, &failed) || failed.Ended == nil {
 				return k, err
+			}
+			for _, node := range failed.Nodes {
+				if node.Vote == redlock.VoteRefused {
+					refusal = node.Took
+				}
 			}
 			continue
 		}

@@ -103,6 +103,7 @@ func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 	} else { // A value that comes again may be the next lock's.
 		err = unlock()
 	}
+	m.redsync.awaitRelays(ctx, m.name)
 	switch {
 	case err == nil:
 		return true, nil

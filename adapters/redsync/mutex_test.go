@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -460,9 +461,11 @@ func TestExtendOutlivesAnOutageOfAMoment(t *testing.T) {
 func TestGoRedisKnowsTheErrorsOfNodes(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
 		m := locked(t, newRedsync(t, c))
-		c.Node(0).SetError("MISCONF Redis is configured to save RDB snapshots", "EVALSHA")
-		_, err := m.Extend()
-		require.True(t, goredis.HasErrorPrefix(err, "MISCONF"), "%v", err)
+		for _, code := range []string{"MISCONF", "READONLY"} {
+			c.Node(0).SetError(code+" no writes", "EVALSHA", "EVAL")
+			_, err := m.Extend()
+			require.True(t, goredis.HasErrorPrefix(err, code), "%v", err)
+		}
 	})
 }
 
@@ -727,5 +730,17 @@ func TestUnderTheFailoverGuardUnlockOutlastsAStallDespiteTheShortNodeTimeout(t *
 		ok, err := m.Unlock()
 		require.NoError(t, err)
 		require.True(t, ok)
+	})
+}
+
+func TestTheTimeToConnectDoesNotCountAgainstAShortExpiry(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		c.Node(0).SetDelay(300 * time.Millisecond)
+		rs := redsync.New(redigoPools(t, c, func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(300 * time.Millisecond)
+			return c.Dial(ctx, network, addr)
+		})...)
+		t.Cleanup(func() { require.NoError(t, rs.Close()) })
+		require.NoError(t, rs.NewMutex(job, redsync.WithExpiry(time.Second)).TryLock())
 	})
 }

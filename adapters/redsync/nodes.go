@@ -23,6 +23,7 @@ type delegator interface{ Delegate() any }
 type node struct {
 	config   pool.Config
 	relay    *relay.Relay // nil if no command can go through the Pool
+	through  bool         // all commands go through the relay
 	identity any          // equal for a pool that is listed twice; nil if only the address tells
 }
 
@@ -64,7 +65,7 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 		if !ours {
 			n.identity = p
 		}
-		n.relay = relay.New(p)
+		n.relay, n.through = relay.New(p), true
 		config = pool.Config{Address: fmt.Sprintf("pool %d", number), Redigo: &redigo.Pool{DialContext: n.relay.Dial}}
 	case err != nil:
 		return node{}, err

@@ -1,6 +1,7 @@
 package redsync
 
 import (
+	"context"
 	"log/slog"
 	"runtime"
 	"slices"
@@ -96,6 +97,21 @@ func (h *handle) nodes() int {
 		return 0
 	}
 	return len(h.core.nodes)
+}
+
+// awaitRelays gives the releases of a name a few round trips to pass through the program's pools. The
+// program may exit next, and knows no Close. A connection of our own has written them by now.
+func (h *handle) awaitRelays(ctx context.Context, name string) {
+	if h == nil || h.core == nil || !h.core.polls() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, tryTime(h.core.locker)+minTimeout)
+	defer cancel()
+	for _, n := range h.core.nodes {
+		if n.through {
+			n.relay.Await(ctx, name)
+		}
+	}
 }
 
 // Close ends background work. redsync has no such method. Mutexes that are locked later

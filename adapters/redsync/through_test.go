@@ -348,3 +348,17 @@ func TestAPoolOfTheProgramsOwnIsAskedForItsPasswordAgain(t *testing.T) {
 		require.ErrorContains(t, rs.NewMutex(job).TryLock(), "has seen a login")
 	})
 }
+
+// The program may exit as soon as the call has returned.
+func TestReleasesHavePassedThroughThePoolWhenACallReturns(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		rs := throughOwnPool(t, c, func(context.Context, []any) error {
+			time.Sleep(time.Millisecond)
+			return nil
+		})
+		c.Node(0).Set(job, "another's", time.Hour)
+		c.Node(1).Set(job, "another's", time.Hour)
+		require.Error(t, rs.NewMutex(job).TryLock())
+		require.Equal(t, map[string]int{"another's": 2}, c.Holders(job))
+	})
+}

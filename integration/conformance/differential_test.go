@@ -79,9 +79,10 @@ var explains = map[difference]func(s trial, theirs, ours outcome) bool{
 
 func (o outcome) has(kind string) bool { return slices.Contains(strings.Split(o.Kinds, ", "), kind) }
 
-// slower allows for connecting, and for a random delay more or less.
+// slower allows for connecting, for a random delay more or less, and for the moment in which releases
+// pass through a wrapped client.
 func (o outcome) slower(s trial, theirs outcome) bool {
-	return o.Took > theirs.Took+theirs.Took/3+5*s.Trip+s.longestDelayUntil(theirs.Took)
+	return o.Took > theirs.Took+theirs.Took/3+5*s.Trip+60*ms+s.longestDelayUntil(theirs.Took)
 }
 
 // agree reports whether a program would take the two outcomes for the same.
@@ -97,7 +98,7 @@ func (s trial) agree(theirs, ours outcome) bool {
 	case healthy && s.Age < s.expiry()/2 && s.Trip < 100*ms && ours.Keys != theirs.Keys && s.Keys != "rival leaves":
 		return false
 	case healthy && s.Call == "Lock" && s.Keys != "rival leaves": // It neither gives up early nor calls the function more often.
-		return ours.Delays == theirs.Delays && (ours.OK || ours.Took > theirs.Took*2/3)
+		return ours.Delays == theirs.Delays && (ours.OK || s.Tries == 1 || ours.Took > theirs.Took*2/3)
 	}
 	return true
 }

@@ -39,7 +39,8 @@ const (
 // time. The program's client is connected before, as it would be.
 type trial struct {
 	Nodes  int
-	Client string // "redigo" or "go-redis"
+	Client string // "redigo", "go-redis" or "wrapped"
+	Warm   bool   // the mutex is not the first that is used
 	Trip   time.Duration
 
 	// The options. Zero stands for the default.
@@ -68,7 +69,7 @@ func pick[T any](r *mathrand.Rand, from ...T) T { return from[r.IntN(len(from))]
 func newTrial(seed uint64) trial {
 	r := mathrand.New(mathrand.NewPCG(seed, 0))
 	s := trial{
-		Nodes: pick(r, 1, 1, 3, 5), Client: pick(r, "redigo", "go-redis"), Trip: pick(r, 1*ms, 1*ms, 20*ms, 150*ms, 600*ms),
+		Nodes: pick(r, 1, 1, 3, 5), Client: pick(r, "redigo", "redigo", "go-redis", "go-redis", "wrapped"), Trip: pick(r, 1*ms, 1*ms, 20*ms, 150*ms, 600*ms),
 		Expiry: pick(r, 0, 0, time.Second, time.Minute), Tries: pick(r, 0, 1, 3, 8),
 		OwnValues: r.IntN(6) == 0, SetNX: r.IntN(6) == 0, FailFast: r.IntN(6) == 0,
 		Call: pick(r, "Lock", "Lock", "Lock", "TryLock", "TryLock", "Extend", "Extend", "Unlock", "Unlock", "Valid"),
@@ -85,6 +86,7 @@ func newTrial(seed uint64) trial {
 	if s.Client == "go-redis" && s.Trip < 100*ms && s.expiry() > time.Second && r.IntN(4) == 0 {
 		s.TimeoutFactor = float64(300*ms) / float64(s.expiry())
 	}
+	s.Warm = !s.locks() || r.IntN(2) == 0
 	if !s.locks() {
 		s.Age = pick(r, 0, 0, 0, s.expiry()/4, s.expiry()*9/10, 2*s.expiry())
 	}
@@ -158,7 +160,11 @@ func (s trial) connect(t *testing.T, c *redlocktest.Cluster) (original, adapter 
 		})
 		t.Cleanup(func() { _ = client.Close() })
 		require.NoError(t, client.Ping(t.Context()).Err())
-		theirPools, ourPools = append(theirPools, theirgoredis.NewPool(client)), append(ourPools, ourgoredis.NewPool(client))
+		var used goredislib.UniversalClient = client
+		if s.Client == "wrapped" {
+			used = struct{ goredislib.UniversalClient }{client}
+		}
+		theirPools, ourPools = append(theirPools, theirgoredis.NewPool(used)), append(ourPools, ourgoredis.NewPool(used))
 	}
 	rs := ours.New(ourPools...)
 	t.Cleanup(func() { _ = rs.Close() })
@@ -178,13 +184,17 @@ func (s trial) play(t *testing.T, onAdapter bool) (o outcome) {
 			newMutex = adapter
 		}
 		m := newMutex("job", s.options(&o.Delays))
-		if !s.locks() {
-			if o.Err = cmp.Or(warmUp(newMutex("warm", []option{expiry(time.Minute)})), m.TryLock()); o.Err != nil {
-				o.Kinds = noLock
-				time.Sleep(time.Minute)
-				return
-			}
+		if s.Warm {
+			o.Err = warmUp(newMutex("warm", []option{expiry(time.Minute)}))
+		}
+		if o.Err == nil && !s.locks() {
+			o.Err = m.TryLock()
 			time.Sleep(s.Age + ms)
+		}
+		if o.Err != nil {
+			o.Kinds = noLock
+			time.Sleep(time.Minute)
+			return
 		}
 		s.disturb(c)
 

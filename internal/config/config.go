@@ -61,6 +61,7 @@ type Compat struct {
 	// makes a single attempt yield to no waiter.
 	SteadyDelay bool
 	// FinishAttempts lets an attempt go on when MaxWait is over. The caller's context still ends it.
+	// A single attempt also waits for slow nodes after split votes.
 	FinishAttempts bool
 }
 

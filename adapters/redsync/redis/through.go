@@ -24,8 +24,10 @@ type Getter interface {
 //     hooks do not see the caller's values, and keys must not depend on them.
 //   - A script may have several keys, and belongs on the server of the first. Eval must return the
 //     server's error replies as a redigo.Error, or with the method RedisError as go-redis does.
-//   - Replies are used in the order of the commands. If p spreads keys over several servers, one
-//     that hangs also delays the locks on the others.
+//   - Replies are used in the order of the commands. So a connection of p that hangs, or one of
+//     several servers, delays the other locks for up to the node timeout.
+//   - If p repeats a command after a lost reply, as go-redis does, a try with WithGenValueFunc can be
+//     refused because of its own key. That key stays until it expires.
 //
 // Closing the Redsync waits up to five seconds for calls of p that ignore their context.
 func Through(p Getter) Pool { return through{p} }

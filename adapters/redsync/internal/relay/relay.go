@@ -86,17 +86,25 @@ func New(pool redis.Getter) *Relay {
 // after closeTimeout. The Locker must be closed first.
 func (r *Relay) Close() {
 	r.cancel()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	r.Await(ctx, "")
+}
+
+// Await waits until ctx ends for the calls that are running now, and whose key ends with name.
+func (r *Relay) Await(ctx context.Context, name string) {
+	var running []*call
 	r.mu.Lock()
-	running := make([]*call, 0, len(r.running))
 	for c := range r.running {
-		running = append(running, c)
+		if strings.HasSuffix(c.lane.key, name) {
+			running = append(running, c)
+		}
 	}
 	r.mu.Unlock()
-	timeout := time.After(closeTimeout)
 	for _, c := range running {
 		select {
 		case <-c.done:
-		case <-timeout:
+		case <-ctx.Done():
 			return
 		}
 	}
