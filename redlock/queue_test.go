@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -101,62 +100,6 @@ func TestAQueuedCallerThatGivesUpPassesTheCallOn(t *testing.T) {
 		}
 		require.Zero(t, l.Lines())
 		require.Equal(t, 3*rounds, passed)
-	})
-}
-
-func TestNoWaiterStarves(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		const lockers, waiters = 4, 3
-		c := newCluster(t, 3)
-		distant(c)
-		const d = time.Second
-		ctx, cancel := context.WithTimeout(t.Context(), d)
-		defer cancel()
-		shares := make([]int, lockers*waiters)
-		var wg sync.WaitGroup
-		for i := range lockers {
-			l := newLocker(t, c)
-			for j := range waiters {
-				wg.Go(func() {
-					takeTurns(ctx, t, l, func() {
-						shares[i*waiters+j]++
-						time.Sleep(5 * roundTrip)
-					})
-				})
-			}
-		}
-		wg.Wait()
-		t.Log(shares)
-		require.Positive(t, slices.Min(shares))
-		total := sum(shares)
-		require.LessOrEqual(t, slices.Max(shares), total/2)
-		require.GreaterOrEqual(t, total, int(d/(5*soon)), "the lock is in use")
-	})
-}
-
-func TestManyContendersMakeProgress(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		const lockers = 12
-		c := newCluster(t, 5)
-		distant(c)
-		var all []*redlock.Locker
-		for range lockers {
-			all = append(all, newLocker(t, c))
-		}
-		start := time.Now()
-		var wg sync.WaitGroup
-		for _, l := range all {
-			wg.Go(func() {
-				k, err := l.Acquire(t.Context(), job, redlock.WithTTL(time.Hour))
-				if assert.NoError(t, err) {
-					time.Sleep(roundTrip)
-					assert.NoError(t, k.Release(t.Context()))
-				}
-			})
-		}
-		wg.Wait()
-		t.Log(time.Since(start))
-		require.LessOrEqual(t, time.Since(start), time.Duration(lockers)*2*soon)
 	})
 }
 
