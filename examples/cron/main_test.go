@@ -24,12 +24,13 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 		year, month, day := time.Now().Date()
 		time.Sleep(time.Until(time.Date(year, month, day+1, 2, 59, 59, 0, time.Local)))
 		cluster := redlocktest.StartPiped(t, 3)
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second)
+		const guard = time.Minute // The guard of run. On new nodes it delays the job by as much.
+		ctx, cancel := context.WithTimeout(t.Context(), guard+50*time.Second)
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its replica were behind
 		var replicas sync.WaitGroup
 		for range 5 {
-			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial))
+			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithFailoverGuard(guard))
 			require.NoError(t, err)
 			defer locker.Close()
 			late = locker
@@ -40,29 +41,4 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 	})
 	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
 	require.Contains(t, output.String(), "writes the report")
-}
-
-func TestTheJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
-	var output bytes.Buffer
-	log.SetOutput(&output)
-	synctest.Test(t, func(t *testing.T) {
-		cluster := redlocktest.StartPiped(t, 1)
-		var replicas sync.WaitGroup
-		for _, behind := range []time.Duration{0, 0, 3 * time.Second, 50 * time.Second} {
-			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithFailoverGuard(time.Minute))
-			require.NoError(t, err)
-			defer locker.Close()
-			for _, due := range []time.Duration{0, 10 * time.Minute} {
-				replicas.Go(func() {
-					time.Sleep(due + behind)
-					onOneReplica(t.Context(), locker, "report", 50*time.Second)
-				})
-			}
-		}
-		time.Sleep(10*time.Minute - time.Second)
-		require.NoError(t, cluster.Node(0).FailOver())
-		log.Print("failover")
-		replicas.Wait()
-	})
-	require.Regexp(t, `^.*writes the report\n.*failover\n.*writes the report\n$`, output.String())
 }

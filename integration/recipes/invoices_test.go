@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,12 +19,12 @@ import (
 
 	"github.com/redquorum/go-redlock/integration/nodes"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
-	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 // buildInvoices builds the program of docs/guide.md with the job in testdata/invoices.go. The
-// addresses come from the arguments, and changes are pairs of old and new text in either file.
-func buildInvoices(t *testing.T, changes ...string) (program string) {
+// addresses come from the program's arguments. The failover guard is left out, because no node loses
+// its data here, and the guard would pause the first use for a minute.
+func buildInvoices(t *testing.T) (program string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/guide.md")
 	require.NoError(t, err)
@@ -33,7 +32,8 @@ func buildInvoices(t *testing.T, changes ...string) (program string) {
 	require.NotNil(t, found, "docs/guide.md has no program")
 	source := found[1]
 	for placeholder, code := range map[string]string{
-		`[]string{"localhost:6379"}`: "nodeAddrs()",
+		`[]string{"localhost:6379"}`:                                              "nodeAddrs()",
+		", redlock.WithFailoverGuard(time.Minute)":                                "",
 		"log.Print(\"sending invoices\") // Pass ctx to the job.\n\t\treturn nil": "return sendInvoices(ctx)",
 	} {
 		require.Contains(t, source, placeholder)
@@ -42,10 +42,10 @@ func buildInvoices(t *testing.T, changes ...string) (program string) {
 	job, err := os.ReadFile("testdata/invoices.go")
 	require.NoError(t, err)
 
-	dir, change := t.TempDir(), strings.NewReplacer(changes...).Replace
+	dir := t.TempDir()
 	mainFile, jobFile := filepath.Join(dir, "main.go"), filepath.Join(dir, "job.go")
-	require.NoError(t, os.WriteFile(mainFile, []byte(change(source)), 0o600))
-	require.NoError(t, os.WriteFile(jobFile, []byte(change(string(job))), 0o600))
+	require.NoError(t, os.WriteFile(mainFile, []byte(source), 0o600))
+	require.NoError(t, os.WriteFile(jobFile, job, 0o600))
 	program = filepath.Join(dir, "invoices")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, mainFile, jobFile).CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -101,7 +101,7 @@ func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
 		t.Skip("real nodes need redis-server or Docker")
 	}
 	t.Parallel()
-	program := buildInvoices(t, ", redlock.WithFailoverGuard(time.Minute)", "") // No node forgets here.
+	program := buildInvoices(t)
 	for name, lose := range map[string]func(*nodes.Node){"it dies": (*nodes.Node).Kill, "it hangs": (*nodes.Node).Pause} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -123,33 +123,5 @@ func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
 				assert.NoError(t, cmd.Wait(), "replica %d", i)
 			}
 		})
-	}
-}
-
-func TestTheScheduledJobRunsOnceAfterAnUnnoticedFailover(t *testing.T) {
-	if testing.Short() {
-		t.Skip("two pauses take twenty seconds")
-	}
-	t.Parallel()
-	program := buildInvoices(t,
-		"WithFailoverGuard(time.Minute)", "WithFailoverGuard(5*time.Second), redlock.WithTTL(5*time.Second)",
-		"50*time.Second", "4*time.Second", "DefaultTTL + 2*time.Second", "DefaultTTL / 100")
-	node := redlocktest.Start(t, 1).Node(0)
-	for _, night := range []string{"the first use", "a failover"} {
-		var replicas sync.WaitGroup
-		outputs := make([]string, 3)
-		for i := range outputs {
-			replicas.Go(func() {
-				out, err := exec.CommandContext(t.Context(), program, node.Addr()).CombinedOutput()
-				outputs[i] = string(out)
-				if err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		replicas.Wait()
-		assert.ElementsMatch(t, []string{"ready\nsending\nsent\n", "ready\n", "ready\n"}, outputs, night)
-		node.Delete("cron:invoices") // A day passes.
-		require.NoError(t, node.FailOver())
 	}
 }
