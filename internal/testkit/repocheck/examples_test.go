@@ -2,7 +2,6 @@ package repocheck_test
 
 import (
 	"fmt"
-	"go/ast"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -123,71 +122,26 @@ func TestTheCodeInTheDocumentsRuns(t *testing.T) {
 	}
 }
 
-// What readers copy must not lose what it has deferred: releases and Close.
+// log.Fatal and os.Exit skip deferred calls, so a program that readers copy would skip its releases
+// and Close. The test is textual because linters do not see the programs in the documents.
 func TestNoExampleEndsTheProgramPastWhatItHasDeferred(t *testing.T) {
-	all := sources(t, "examples")
-	for _, document := range []string{"README.md", "docs/guide.md"} {
-		all = append(all, parse(t, document, programIn(t, document)))
-	}
-	documented, err := filepath.Glob(filepath.Join(root(t), "*", "example*_test.go"))
-	require.NoError(t, err)
-	require.NotEmpty(t, documented)
-	for _, path := range documented {
-		text, err := os.ReadFile(path)
+	programs := map[string]string{"README.md": programIn(t, "README.md"), "docs/guide.md": programIn(t, "docs/guide.md")}
+	for _, pattern := range []string{"examples/*/*.go", "*/example*_test.go"} {
+		paths, err := filepath.Glob(filepath.Join(root(t), filepath.FromSlash(pattern)))
 		require.NoError(t, err)
-		all = append(all, parse(t, path, text))
-	}
-	for _, s := range all {
-		assert.Empty(t, s.fatalAfterDefer(), "let main call a function that returns the error")
-	}
-}
-
-func TestTheSearchForLostDeferredCallsFindsThem(t *testing.T) {
-	for body, want := range map[string]int{
-		`defer f(); log.Fatal(1)`:              1,
-		`defer f(); if x { log.Fatalf("") }`:   1,
-		`defer f(); os.Exit(1)`:                1,
-		`if x { log.Fatal(1) }; defer f()`:     0,
-		`defer f(); log.Print(1)`:              0,
-		`func() { defer f() }(); log.Fatal(1)`: 0,
-	} {
-		found := parse(t, "some.go", "package some; func g() { "+body+" }").fatalAfterDefer()
-		assert.Len(t, found, want, body)
-	}
-}
-
-// fatalAfterDefer returns where functions end the program after a defer.
-func (s source) fatalAfterDefer() []string {
-	var found []string
-	ast.Inspect(s.file, func(node ast.Node) bool {
-		var body *ast.BlockStmt
-		switch f := node.(type) {
-		case *ast.FuncDecl:
-			body = f.Body
-		case *ast.FuncLit:
-			body = f.Body
+		require.NotEmpty(t, paths)
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			programs[path] = string(text)
 		}
-		if body == nil {
-			return true
+	}
+	exitAfterDefer := regexp.MustCompile(`(?s)\bdefer .*\b(log\.Fatal|os\.Exit)`)
+	for name, program := range programs {
+		for function := range strings.SplitSeq(program, "\nfunc ") {
+			assert.NotRegexp(t, exitAfterDefer, function, "%s: let main call a function that returns the error", name)
 		}
-		deferred := false
-		ast.Inspect(body, func(node ast.Node) bool {
-			switch n := node.(type) {
-			case *ast.FuncLit:
-				return false // has defers of its own
-			case *ast.DeferStmt:
-				deferred = true
-			case *ast.SelectorExpr:
-				pkg, ok := n.X.(*ast.Ident)
-				if ok && deferred && (pkg.Name == "log" && strings.HasPrefix(n.Sel.Name, "Fatal") || pkg.Name == "os" && n.Sel.Name == "Exit") {
-					found = append(found, s.fset.Position(n.Pos()).String())
-				}
-			}
-			return true
-		})
-		return true
-	})
-	return found
+	}
 }
 
 // An example that is not run is an example that does not work.
