@@ -234,7 +234,7 @@ func (c *containerNode) create(ctx context.Context) error {
 	text := c.config.redisConf(place{port: redisPort, bind: "* -::*", dir: "/data", certs: certsPath})
 	var files []testcontainers.ContainerFile
 	if c.config.authority != nil {
-		for name, content := range c.config.authority.files {
+		for name, content := range c.config.authority.Files {
 			files = append(files, readable(certsPath+"/"+name, content))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"strings"
+
+	"github.com/redquorum/go-redlock/internal/testkit/certs"
 )
 
 // An Option changes how the nodes of a cluster are configured. All nodes of a cluster are configured alike.
@@ -42,7 +44,7 @@ type config struct {
 	rules          []string
 
 	// authority made the certificates; nil without TLS.
-	authority *authority
+	authority *certs.Authority
 	// The harness's own door past the ACL; empty without one.
 	adminUser, adminPassword string
 }
@@ -56,7 +58,7 @@ func newConfig(opts []Option) (*config, error) {
 		c.adminUser, c.adminPassword = "harness", rand.Text()
 	}
 	if c.tls {
-		a, err := newAuthority()
+		a, err := certs.New("localhost", loopback, "::1")
 		if err != nil {
 			return nil, err
 		}
@@ -102,9 +104,9 @@ func (c *config) redisConf(p place) string {
 	if c.tls {
 		directive("port", "0")
 		directive("tls-port", fmt.Sprint(p.port))
-		directive("tls-cert-file", p.certs+"/"+certFile)
-		directive("tls-key-file", p.certs+"/"+keyFile)
-		directive("tls-ca-cert-file", p.certs+"/"+caFile)
+		directive("tls-cert-file", p.certs+"/"+certs.CertFile)
+		directive("tls-key-file", p.certs+"/"+certs.KeyFile)
+		directive("tls-ca-cert-file", p.certs+"/"+certs.CAFile)
 		directive("tls-auth-clients", "optional")
 	} else {
 		directive("port", fmt.Sprint(p.port))
@@ -142,5 +144,5 @@ func (c *config) clientTLS() *tls.Config {
 	if c.authority == nil {
 		return nil
 	}
-	return c.authority.client.Clone()
+	return c.authority.Client.Clone()
 }

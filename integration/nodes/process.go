@@ -113,7 +113,7 @@ func (p *process) createOn(number int) error {
 		return err
 	}
 	if p.config.authority != nil {
-		for name, content := range p.config.authority.files {
+		for name, content := range p.config.authority.Files {
 			if err := os.WriteFile(filepath.Join(p.dir, name), content, 0o600); err != nil {
 				return err
 			}
