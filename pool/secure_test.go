@@ -89,7 +89,7 @@ func TestAServerThatWantsACertificateFailsForGood(t *testing.T) {
 	}
 }
 
-// Who verifies the certificate themselves needs the name of the host.
+// A custom VerifyConnection needs ServerName, even with InsecureSkipVerify.
 func TestTheServerNameIsTheHostEvenIfTheCallerVerifies(t *testing.T) {
 	t.Parallel()
 	node, _ := encrypted(t, "localhost")

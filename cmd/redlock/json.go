@@ -45,7 +45,7 @@ func outcome(err error, status int) string {
 		return "interrupted"
 	case errors.Is(err, errRunningOut), errors.Is(err, redlock.ErrLost):
 		return "lost"
-	case unanswered(err):
+	case noQuorum(err):
 		return "no_quorum"
 	case errors.Is(err, redlock.ErrTaken), errors.Is(err, context.DeadlineExceeded):
 		return "taken"

@@ -167,9 +167,9 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	}
 	r.child = exec.Command(command[0], command[1:]...)
 	r.child.Stdin, r.child.Stdout, r.child.Stderr = c.Root().Reader, bare(c.Root().Writer), bare(c.Root().ErrWriter)
-	// Now, for nobody should wait for a lock and then find a spelling mistake.
+	// Look the command up before waiting for the lock, so that a typo fails at once.
 	_, err := exec.LookPath(command[0])
-	return r, startable(err)
+	return r, withStartStatus(err)
 }
 
 // checkShared refuses what cannot be combined with --shared.
@@ -210,7 +210,7 @@ func (r *runner) exit(err error) error {
 		status = interrupted.status()
 	case errors.Is(err, redlock.ErrLost), errors.Is(err, errRunningOut):
 		status = exitLost
-	case unanswered(err):
+	case noQuorum(err):
 		status = exitNoQuorum
 		if failed := (*redlock.QuorumError)(nil); errors.As(err, &failed) && failed.Pause > 0 && !r.waitsForGuard() {
 			err = fmt.Errorf("%w; --wait-for-guard waits for the end of the pause", err)
@@ -244,7 +244,7 @@ func (r *runner) run(ctx context.Context) error {
 	// the release.
 	ctx = context.WithoutCancel(ctx)
 	acquired := time.Now()
-	result, err := r.attend(ctx, lock, signals)
+	result, err := r.runCommand(ctx, lock, signals)
 	kept := time.Since(acquired) + lock.Validity() // even if nobody confirms the release
 	released := lock.Release(ctx)
 	if err != nil && !result.Stopped && (r.IsSet("min-hold") || r.IsSet(flagOnce)) { // CMD was never started, so others may try at once
@@ -338,13 +338,13 @@ func (r *runner) acquire(ctx context.Context, locker *redlock.Locker, waiting *p
 	return locker.AcquireAll(ctx, r.names, opts...)
 }
 
-// attend runs the command under the lock. It returns an error if that could
-// not be started, or had to be stopped.
-func (r *runner) attend(ctx context.Context, lock *redlock.Lock, signals *child.Signals) (child.Result, error) {
+// runCommand runs the command under the lock. It returns an error if the command could not be
+// started, or had to be stopped.
+func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *child.Signals) (child.Result, error) {
 	r.log.Info("acquired", "names", lock.Names(), "owner", lock.Owner(), "fencing_token", lock.FencingToken(), "shared", lock.Shared())
 	r.child.Env = r.environment(lock)
-	// Twice the node timeout is one attempt that fails and another; and it
-	// must not reach back to where the lock renews itself.
+	// The margin allows for a renewal that times out and one retry. It is capped so that it begins
+	// after the automatic renewal is due.
 	margin := min(2*r.Duration(flagNodeTimeout), r.Duration("ttl")/8)
 	held, done := keep(ctx, lock, r.grace, margin)
 	defer done()
@@ -367,7 +367,7 @@ func (r *runner) attend(ctx context.Context, lock *redlock.Lock, signals *child.
 	})
 	switch {
 	case err != nil:
-		return result, startable(err)
+		return result, withStartStatus(err)
 	case result.Stopped:
 		return result, fmt.Errorf("%w; the command was stopped", context.Cause(held))
 	}
@@ -385,9 +385,9 @@ func (r *runner) environment(lock *redlock.Lock) []string {
 	return env
 }
 
-// startable gives the error of a command that cannot be started its status, as
-// shells have it.
-func startable(err error) error {
+// withStartStatus adds the exit status that shells use to an error from starting the command: 127
+// if the command was not found, and 126 otherwise. It returns nil if err is nil.
+func withStartStatus(err error) error {
 	switch {
 	case err == nil:
 		return nil

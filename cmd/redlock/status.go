@@ -17,10 +17,9 @@ const (
 	exitUsage  = 2 // the command line makes no sense
 )
 
-// Exit statuses of redlock run, whose others are those of the command that it
-// runs. They are above all 128 + n of signals (up to 192), below what systemd
-// (200 to 245) and ssh (255) call their own, and none of the sysexits (64 to
-// 78), nor of timeout (124, 125).
+// redlock run passes on its command's exit status. Its own statuses, 193 to 197, avoid those of
+// signals (128+n, up to 192), sysexits (64 to 78), timeout (124, 125), systemd (200 to 245) and
+// ssh (255).
 const (
 	exitNotExecutable = 126 // as shells have it
 	exitNotFound      = 127 // as shells have it
@@ -63,21 +62,21 @@ func exitStatus(err error) (status int, silent bool) {
 	case err == nil:
 		return exitOK, true
 	case errors.As(err, &exit):
-		// Who asks for status 0 (redlock run -E 0) does not want to be told.
+		// With redlock run -E 0 a conflict is not an error, so print nothing.
 		return exit.status, exit.cause == nil || exit.status == exitOK
 	case errors.As(err, &interrupted):
 		return interrupted.status(), false
 	case errors.Is(err, redlock.ErrConfig):
 		return exitUsage, false
-	case unanswered(err):
+	case noQuorum(err):
 		return exitNoQuorum, false
 	}
 	return exitFailed, false
 }
 
-// unanswered says whether too few nodes answered: also within the time that
-// there was to wait, if none said that others hold the lock.
-func unanswered(err error) bool {
+// noQuorum reports whether err means that too few nodes replied. A wait that timed out counts too,
+// if no node reported a holder.
+func noQuorum(err error) bool {
 	var failed *redlock.QuorumError
 	timedOut := errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, redlock.ErrTaken) &&
 		errors.As(err, &failed) && failed.Refused == 0

@@ -1,4 +1,5 @@
-// Package admin inspects and manages the locks of a cluster. It is for tools, and for engineers on call.
+// Package admin inspects and breaks locks, and checks the nodes. It is for tools, and for engineers
+// on call.
 //
 //	a, err := admin.New([]string{"redis1:6379", "redis2:6379", "redis3:6379"})
 //	...
