@@ -95,7 +95,10 @@ func (m *Mutex) poll(ctx context.Context, locker *redlock.Locker, tries int, opt
 		if m.delayFunc != nil {
 			delay = fixedDelay(m.delayFunc(made))
 		}
-		rollback := tryTime(locker) / 2 // redsync waits for it.
+		var rollback time.Duration // redsync waits for it.
+		if errors.Is(err, redlock.ErrTaken) {
+			rollback = tryTime(locker) / 2
+		}
 		select {
 		case <-time.After(rollback + delay.shortest + rand.N(delay.longest-delay.shortest+1)):
 		case <-ctx.Done():
@@ -125,9 +128,9 @@ func (m *Mutex) waitOutDelays(ctx context.Context, locker *redlock.Locker, tries
 			return k, err
 		}
 	}
-	var refusal time.Duration // how long the last one took; a new connection may not know its round trip
+	var perTry time.Duration // It counts only while others hold the lock: a dead node fails at once.
 	for began := time.Now(); ; {
-		if left := total + times(cmp.Or(tryTime(locker), 2*refusal), drawn) - time.Since(began); left > 0 {
+		if left := total + times(perTry, drawn) - time.Since(began); left > 0 {
 			k, err := locker.Acquire(ctx, m.name, append(slices.Clip(options), redlock.WithMaxWait(left),
 				redlock.WithRetryDelay(delay.shortest, delay.longest), redlock.WithOutageTolerance(math.MaxInt64),
 				redlock.WithWaitForGuard(false))...)
@@ -135,11 +138,7 @@ func (m *Mutex) waitOutDelays(ctx context.Context, locker *redlock.Locker, tries
 			if ctx.Err() != nil || !errors.As(err, &failed) || failed.Ended == nil {
 				return k, err
 			}
-			for _, node := range failed.Nodes {
-				if node.Vote == redlock.VoteRefused {
-					refusal = node.Took
-				}
-			}
+			perTry = refusedTryTime(locker, failed)
 			continue
 		}
 		if drawn == tries {
@@ -164,6 +163,21 @@ func tryTime(locker *redlock.Locker) (d time.Duration) {
 		d = max(d, 2*node.RoundTrip)
 	}
 	return d
+}
+
+// refusedTryTime is tryTime after a wait that has met a holder, and otherwise 0. A new connection may
+// not know its round trip yet, and then the refusal tells it.
+func refusedTryTime(locker *redlock.Locker, failed *redlock.QuorumError) time.Duration {
+	if !errors.Is(failed.Outcome, redlock.ErrTaken) {
+		return 0
+	}
+	var took time.Duration
+	for _, node := range failed.Nodes {
+		if node.Vote == redlock.VoteRefused {
+			took = max(took, node.Took)
+		}
+	}
+	return cmp.Or(tryTime(locker), 2*took)
 }
 
 func times(d time.Duration, n int) time.Duration {
