@@ -38,7 +38,7 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 	defer context.AfterFunc(p.ctx, cancel)()                                            //nolint:contextcheck // Close ends it as well
 	connecting, connected := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout) // A person is waiting.
 	defer connected()
-	l, err := p.dialLink(connecting)
+	l, err := p.dialer.dialLink(connecting)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (p *Pool) Connect(ctx context.Context) (redis.Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, p.slowLimit())
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
-	l, err := p.dialLink(dialing)
+	l, err := p.dialer.dialLink(dialing)
 	if err != nil {
 		return nil, err
 	}

@@ -219,7 +219,7 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 // compare opens a new link and says where it leads. A link that only checks loads no scripts, unless
 // it turns out to be needed.
 func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, follow.Finding, error) {
-	ctx, done := p.limitAttempt(ctx)
+	ctx, done := p.dialer.limitAttempt(ctx)
 	defer done()
 	var beside *link
 	if onlyChecks {
@@ -235,7 +235,7 @@ func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, fo
 		return next, follow.OtherReplica, errToReplica
 	}
 	if onlyChecks {
-		if err := p.loadScripts(ctx, next); err != nil {
+		if err := p.dialer.loadScripts(ctx, next); err != nil {
 			return next, follow.Unreachable, err
 		}
 	}
@@ -264,7 +264,7 @@ func (p *Pool) testElsewhere(ctx context.Context) error {
 		key = flight[0].Script.Key
 	}
 	p.mu.Unlock()
-	l, err := p.dialLink(ctx)
+	l, err := p.dialer.dialLink(ctx)
 	if err != nil {
 		return err
 	}
@@ -281,7 +281,7 @@ func (p *Pool) testElsewhere(ctx context.Context) error {
 func (p *Pool) heldBackLocked(c *Call) error {
 	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
 	case permit == follow.Leaving:
-		return p.unlessStarved(p.connectTimeout())
+		return p.unlessStarved(p.dialer.connectTimeout())
 	case permit != follow.Unproven:
 		return ErrOverloaded
 	case f.Failure() != nil && (isReply(f.Failure()) || !p.starved()):
@@ -291,5 +291,5 @@ func (p *Pool) heldBackLocked(c *Call) error {
 	case f.AwaitsWitnesses():
 		return unverified(p.unlessStarved(errLocateTimeout))
 	}
-	return unverified(p.unlessStarved(p.connectTimeout()))
+	return unverified(p.unlessStarved(p.dialer.connectTimeout()))
 }

@@ -92,3 +92,10 @@ type Config struct {
 
 	guided //nolint:unused // guide.Of reaches it
 }
+
+// settings describes the server of a pool. It never changes, so the pool and its dialer each have a copy.
+type settings struct {
+	config  Config // with its defaults, and without the address, which may have a password
+	address Address
+	member  bool // the pool was made by [Pool.Member]
+}

@@ -54,37 +54,37 @@ func (a *attempts) enter(s stage) (leave func()) {
 }
 
 // connectTimeout returns the error for calls that time out while the pool connects.
-func (p *Pool) connectTimeout() error {
-	endpoint := p.attempts.endpoint.Load()
+func (d *dialer) connectTimeout() error {
+	endpoint := d.attempts.endpoint.Load()
 	switch {
-	case endpoint == nil && p.address.MasterName != "":
+	case endpoint == nil && d.address.MasterName != "":
 		return errLocateTimeout
 	case endpoint == nil:
 		return errConnectTimeout
 	}
 	for s := range stages {
-		if p.attempts.inStage[s].Load() > 0 {
-			return p.blame(*endpoint, stageTimeouts[s])
+		if d.attempts.inStage[s].Load() > 0 {
+			return d.blame(*endpoint, stageTimeouts[s])
 		}
 	}
-	return p.blame(*endpoint, errConnectTimeout)
+	return d.blame(*endpoint, errConnectTimeout)
 }
 
 // slowLimit returns for how long work may go on that is only slow.
-func (p *Pool) slowLimit() time.Duration {
-	return max(connectTimeouts*p.config.Timeout, follow.SlowLimit)
+func (s *settings) slowLimit() time.Duration {
+	return max(connectTimeouts*s.config.Timeout, follow.SlowLimit)
 }
 
 // limitAttempt returns the context of one attempt to connect. The caller calls done when that has ended.
-func (p *Pool) limitAttempt(ctx context.Context) (_ context.Context, done func()) {
-	limit := p.slowLimit()
-	if p.attempts.running.Add(1) > maxSlowAttempts {
-		limit = connectTimeouts * p.config.Timeout
+func (d *dialer) limitAttempt(ctx context.Context) (_ context.Context, done func()) {
+	limit := d.slowLimit()
+	if d.attempts.running.Add(1) > maxSlowAttempts {
+		limit = connectTimeouts * d.config.Timeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	return ctx, func() {
 		cancel()
-		p.attempts.running.Add(-1)
+		d.attempts.running.Add(-1)
 	}
 }
 
@@ -95,19 +95,19 @@ func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, e
 	group := hedge.New(ctx, (*link).cut)
 	defer group.Close()
 	for {
-		if group.Interrupt = news; p.attempts.running.Load() > 2*maxSlowAttempts {
+		if group.Interrupt = news; p.dialer.attempts.running.Load() > 2*maxSlowAttempts {
 			group.Interrupt = nil // A flood of announcements must not become one of connections.
 		}
 		began, slow := p.config.Clock.Elapsed(), connectTimeouts*p.config.Timeout
 		group.Start(func(ctx context.Context) (*link, error) {
-			ctx, done := p.limitAttempt(ctx)
+			ctx, done := p.dialer.limitAttempt(ctx)
 			defer done()
 			return open(ctx)
 		})
 		l, err := group.Await(slow)
 		if pending := errors.Is(err, hedge.ErrPending); pending && p.config.Clock.Elapsed()-began >= slow {
 			p.yield()
-			failed(p.unlessStarved(p.connectTimeout()))
+			failed(p.unlessStarved(p.dialer.connectTimeout()))
 		} else if !pending && err != nil && group.Running() {
 			failed(err)
 			l, err = group.Await(jittered(maxPause))

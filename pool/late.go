@@ -135,7 +135,7 @@ func (p *Pool) checkDue() {
 		// This process is late: it was stopped, for instance. The replies may have come, and wait to be read.
 		p.graceUsed, earliest = true, now+p.config.Timeout/2
 	case p.link == nil: // the goroutine that connects goes on trying
-		results = p.suspectLocked(p.unlessStarved(p.connectTimeout()))
+		results = p.suspectLocked(p.unlessStarved(p.dialer.connectTimeout()))
 	default:
 		results = p.overdueLocked(fired)
 	}

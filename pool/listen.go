@@ -38,7 +38,7 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 	logged := false
 	for pause := minPause; p.ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := p.config.Clock.Elapsed()
-		err := p.dialError(p.ctx, p.receive(subscribed, received))
+		err := p.dialer.dialError(p.ctx, p.receive(subscribed, received))
 		subscribed("", err)
 		if p.config.Clock.Elapsed()-began > maxPause {
 			pause = minPause // it worked for a while
@@ -64,7 +64,7 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	p.mu.Lock()
 	p.endSubscription = cancel
 	p.mu.Unlock()
-	l, err := p.persist(ctx, p.dialLink, nil, func(err error) { subscribed("", err) })
+	l, err := p.persist(ctx, p.dialer.dialLink, nil, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

@@ -40,3 +40,14 @@ func (p *Pool) nextLink() (*link, error) {
 	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
 	return p.persist(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
 }
+
+// open has the dialer open a link, and reports a pause of the failover guard that it has found.
+func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
+	l, pause, err := p.dialer.open(ctx, beside, p.Stat().Identity)
+	if pause != 0 {
+		p.mu.Lock()
+		p.notePauseLocked(pause)
+		p.mu.Unlock()
+	}
+	return l, err
+}
