@@ -245,15 +245,6 @@ func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, fo
 	return next, follow.OtherMaster, nil
 }
 
-// sameServer reports whether two links are known to lead to one server process. Where the run id is
-// hidden, a master's replication id will do.
-func (l *link) sameServer(other *link) bool {
-	if l.identity.Server != 0 {
-		return l.identity.Server == other.identity.Server
-	}
-	return l.replicationID != "" && l.replicationID == other.replicationID
-}
-
 // testElsewhere returns an error unless the node replies on a new connection.
 func (p *Pool) testElsewhere(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, (connectTimeouts+1)*p.config.Timeout)

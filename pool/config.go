@@ -10,6 +10,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/guide"
 )
 
 // DialFunc opens a network connection to a node.
@@ -99,3 +100,6 @@ type settings struct {
 	address Address
 	member  bool // the pool was made by [Pool.Member]
 }
+
+// guided gives Config a guide, which only this repository can set.
+type guided = guide.Holder //nolint:unused // guide.Of reaches it

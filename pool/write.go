@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"strings"
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -218,4 +219,16 @@ func (l *link) send() error {
 		}
 	}
 	return cmp.Or(l.conn.Flush(), l.wire.flush())
+}
+
+// doubtsRole reports whether the server must check that it is a master before it executes c.
+func (l *link) doubtsRole(c *Call) bool {
+	return c.Script.Effect != 0 && !l.cluster && (l.writesIfDemoted || l.replica.Load())
+}
+
+// setsSeveralNames reports whether c can set more than one lock key. Side keys do not count: they are
+// only used together with their lock, and so always on its server.
+func (c *Call) setsSeveralNames() bool {
+	args := c.Script.Args
+	return c.Script.SetsKeys() && args[0].(int) > 1 && !strings.HasPrefix(args[2].(string), scripts.Reserved)
 }

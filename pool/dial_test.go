@@ -69,3 +69,23 @@ func TestACertificateMayBeForAnyNameOfTheWay(t *testing.T) {
 	require.NoError(t, expecting("seed.example", "127.0.0.1", "member.example"))
 	require.ErrorAs(t, expecting("seed.example", "127.0.0.1"), new(x509.HostnameError))
 }
+
+// A dialer that has spoken to a proxy may leave a deadline on the connection.
+func TestADeadlineThatADialerLeftIsNotForTheConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{})
+		r := f.rig(t, withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := f.dial(ctx, network, addr)
+			if err == nil {
+				err = conn.SetDeadline(time.Now().Add(time.Second))
+			}
+			return conn, err
+		}))
+		for range 5 {
+			require.NoError(t, r.call(t, acquire("key", "token")).Err)
+			time.Sleep(time.Second)
+		}
+		require.Equal(t, 1, r.Stat().Connects)
+	})
+}
