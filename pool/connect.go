@@ -3,9 +3,50 @@ package pool
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
+	"time"
 
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/hedge"
 )
+
+// Pauses between two attempts to reach a suspect node: the first, and the longest, before randomisation.
+const (
+	minPause = 25 * time.Millisecond
+	maxPause = 500 * time.Millisecond
+)
+
+// run keeps the node connected until the pool is closed. It also reads the replies, so the
+// results of one connection are delivered before the next one opens.
+func (p *Pool) run() {
+	for next := minPause; p.ctx.Err() == nil; {
+		l, err := p.nextLink()
+		if p.connected(l, err) {
+			p.read(l)
+			if p.config.Clock.Elapsed()-l.since >= follow.Settled {
+				next = minPause // it worked for a while
+			}
+		}
+		if p.Stat().State == Suspect { // otherwise it connects again at once
+			sleep(p.ctx, jittered(next))
+			next = min(2*next, maxPause)
+		}
+	}
+}
+
+// nextLink returns the connection that has taken over, or else opens one.
+func (p *Pool) nextLink() (*link, error) {
+	p.mu.Lock()
+	next := p.successor
+	p.successor = nil
+	p.mu.Unlock()
+	if next != nil {
+		return next, nil
+	}
+	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
+	return p.persist(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
+}
 
 // persist makes attempts to open a link until one succeeds, or none is running any more. The next
 // begins when the newest is slow, a moment after it has failed, or when news has a value. Then the
@@ -34,5 +75,68 @@ func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, e
 		if err == nil || !group.Running() {
 			return l, err
 		}
+	}
+}
+
+// open has the dialer open a link, and reports a pause of the failover guard that it has found.
+func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
+	l, pause, err := p.dialer.open(ctx, beside, p.Stat().Identity)
+	if pause != 0 {
+		p.mu.Lock()
+		p.notePauseLocked(pause)
+		p.mu.Unlock()
+	}
+	return l, err
+}
+
+// connected uses the new link, or handles the failure. It reports whether the link is in use.
+func (p *Pool) connected(l *link, err error) bool {
+	p.mu.Lock()
+	switch {
+	case p.state == Closed:
+		p.mu.Unlock()
+		if l != nil {
+			l.cut()
+		}
+		return false
+	case err != nil:
+		err = p.hintAtTLSLocked(err)
+		never := p.suspectLocked(err)
+		p.mu.Unlock()
+		never.run()
+		return false
+	}
+	p.link = l
+	if !l.seamless {
+		p.connects++
+		// The subscription must lead to the server that gets the calls: no other sees that somebody listens.
+		if p.endSubscription != nil {
+			p.endSubscription()
+		}
+	}
+	l.since = p.config.Clock.Elapsed()
+	p.setHealthLocked(nil)
+	replaced := !l.seamless && p.connects > 1 && (l.identity.Server == 0 || l.identity.Server != p.identity.Server)
+	p.identifyLocked(l)
+	p.window.reconnected()
+	p.followLocked(l)
+	p.resumeLocked()
+	p.mu.Unlock()
+	if tell := guide.Of(&p.config).Replaced; replaced && tell != nil {
+		tell()
+	}
+	return true
+}
+
+// jittered returns between half of d and d, so that many clients do not act at once.
+func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// sleep returns false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

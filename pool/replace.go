@@ -2,9 +2,274 @@ package pool
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/topology"
 )
+
+// This file carries out what a [follow.Policy] decides about the connection in use.
+
+// follower is the policy, and what its actions need. Pool.mu guards it.
+type follower struct {
+	follow.Policy
+	timer       *time.Timer // nil until it is first needed
+	timerAt     time.Duration
+	connection  context.Context // of what serves the link in use; nil before the first
+	cancel      context.CancelFunc
+	dials       context.Context // of the checks; nil while there are none
+	cancelDials context.CancelFunc
+}
+
+func newFollower(c *Config) follower {
+	return follower{Policy: follow.Policy{Settings: follow.Settings{
+		Timeout: c.Timeout, Lifetime: c.MaxLifetime, FailoverGuard: c.FailoverGuard > 0, RestartGuard: c.RestartGuard > 0,
+		LoginChanges: c.Credentials != nil || c.Redigo != nil, Random: rand.N[time.Duration],
+	}}}
+}
+
+var (
+	errSilent    = errors.New("no reply on this connection, although the node replies on a new one")
+	errReplaced  = errors.New("connection was replaced before the reply came")
+	errToReplica = errors.New("a new connection leads to a replica")
+)
+
+func (c *Call) follow() follow.Call {
+	return follow.Call{Began: c.Began, Effect: c.Script.Effect, Referred: c.Asking}
+}
+
+func (p *Pool) viewLocked(l *link) follow.View {
+	return follow.View{
+		Now: p.config.Clock.Elapsed(), RoundTrip: p.roundTrip, Replies: l.replies,
+		InFlight: p.flight.len(), Waiting: p.waiting.len(), Late: l.late > 0, Worked: l.accepted,
+	}
+}
+
+// followLocked makes the policy start over with a link that has come into use.
+func (p *Pool) followLocked(l *link) {
+	v, c := p.viewLocked(l), follow.Connection{DialledAt: l.dialledAt, Epoch: l.epoch, Anonymous: l.identity.Server == 0}
+	switch {
+	case p.elects(l):
+		c.Elected = true
+	case l.destination.Judge != nil:
+		c.Askable, c.Vouchable = true, true
+	default:
+		c.Askable = p.config.Moved != nil
+	}
+	p.follower.stop()
+	p.follower.connection, p.follower.cancel = context.WithCancel(p.ctx) //nolint:fatcontext // It replaces the last one.
+	p.follower.Connect(c, v)
+	p.armFollowerLocked(v.Now)
+}
+
+// stop ends the timer, the question and the dials.
+func (f *follower) stop() {
+	if f.timer != nil {
+		f.timer.Stop()
+	}
+	if f.timerAt = 0; f.cancel != nil {
+		f.cancel()
+	}
+	f.stopDials()
+}
+
+func (f *follower) stopDials() {
+	if f.dials != nil {
+		f.cancelDials()
+		f.dials = nil
+	}
+}
+
+// handleLocked tells the policy of an event, unless l has ended, and starts what it asks for. The
+// steps Retry, Drain, Switch and Divert are left to the caller.
+//
+//nolint:contextcheck,nolintlint // What it starts belongs to the pool, and not to the call that has caused it.
+func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
+	if p.link != l {
+		return follow.Action{}
+	}
+	f, v := &p.follower, p.viewLocked(l)
+	held := f.Holds()
+	a := f.Handle(e, v)
+	if held && !f.Holds() {
+		l.resumed = v.Now
+	}
+	if a.Has(follow.Ask) {
+		ctx := f.connection
+		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(ctx, l)) })
+	}
+	if a.Has(follow.Dial) {
+		if f.dials == nil {
+			f.dials, f.cancelDials = context.WithCancel(p.ctx)
+		}
+		ctx := f.dials
+		p.wg.Go(func() { p.check(ctx, l, a) })
+	}
+	if a.Has(follow.Test) {
+		p.wg.Go(func() { p.conclude(l, follow.Event{Kind: follow.Tested, Err: p.testElsewhere(p.ctx)}) })
+	}
+	if a.Has(follow.Drop) {
+		cause := errSilent
+		if v.Late {
+			cause = ErrTimeout
+		}
+		p.wg.Go(func() { p.broken(l, cause) })
+	}
+	p.armFollowerLocked(v.Now)
+	return a
+}
+
+// conclude tells the policy of an event after which calls may be free to go.
+func (p *Pool) conclude(l *link, e follow.Event) {
+	p.mu.Lock()
+	var diverted deliveries
+	if p.handleLocked(l, e).Has(follow.Divert) {
+		lacksProof := func(c *Call) bool { return p.follower.MaySend(c.follow()) == follow.Unproven }
+		diverted.add(Result{Err: refusal.Transient(e.Err)}, p.waiting.takeIf(lacksProof)...)
+	}
+	p.resumeLocked()
+	p.mu.Unlock()
+	diverted.run()
+}
+
+func (p *Pool) armFollowerLocked(now time.Duration) {
+	f := &p.follower
+	at := f.WakeAt()
+	if at == 0 || at == f.timerAt { // A timer that is no longer needed does no harm.
+		return
+	}
+	f.timerAt = at
+	wait := max(at-now, time.Microsecond) // The clock may be slower than the timer.
+	if f.timer == nil {
+		f.timer = time.AfterFunc(wait, p.wakeFollower)
+	} else {
+		f.timer.Reset(wait)
+	}
+}
+
+func (p *Pool) wakeFollower() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.follower.timerAt = 0; p.link != nil {
+		p.handleLocked(p.link, follow.Event{Kind: follow.Woke})
+		p.startWriterLocked()
+	}
+}
+
+// Recheck makes the pool ask [Config.Moved] now, for a caller that has learnt of a failover.
+func (p *Pool) Recheck() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.link != nil {
+		p.handleLocked(p.link, follow.Event{Kind: follow.Announced})
+		return
+	}
+	select {
+	case p.announced <- struct{}{}: // The attempt to connect may hang at the old master.
+	default:
+	}
+}
+
+// askWhetherMoved asks the witnesses that have named the server of l, or else Config.Moved.
+func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
+	ctx, cancel := context.WithTimeout(ctx, p.slowLimit())
+	defer cancel()
+	var verdict guide.Verdict
+	var err error
+	switch {
+	case p.elects(l):
+		verdict, err = l.destination.Elect(ctx, l.nodeID)
+	case l.destination.Judge != nil:
+		verdict, err = l.destination.Judge(ctx, l.shown(topology.Server{}, p.config.Clock.Elapsed()-l.since))
+	case p.callMoved(ctx, l.identity, l.remoteAddr()):
+		verdict.Answer = follow.Moved
+	}
+	return follow.Event{Kind: follow.Answered, Answer: verdict.Answer, Epoch: verdict.Epoch, Err: err}
+}
+
+// check opens a connection beside l, and lets it take over if the policy says so.
+func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
+	e := follow.Event{Kind: follow.Checked, Dial: dial.Dial}
+	var next *link
+	next, e.Finding, e.Err = p.compare(ctx, l, dial.OnlyChecks)
+
+	p.mu.Lock()
+	if e.Finding == follow.SameServer {
+		l.replica.Store(next.replica.Load())
+		e.Epoch = next.epoch
+	}
+	unused := next
+	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(ctx, l, next) {
+		unused = l
+	}
+	if p.link == l && e.Err == nil && !p.follower.Checking() {
+		p.follower.stopDials() // Those that are left began earlier, or are not needed.
+	}
+	p.resumeLocked()
+	p.mu.Unlock()
+	if unused != nil {
+		unused.cut()
+	}
+}
+
+// compare opens a new link and says where it leads. A link that only checks loads no scripts, unless
+// it turns out to be needed.
+func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, follow.Finding, error) {
+	ctx, done := p.dialer.limitAttempt(ctx)
+	defer done()
+	var beside *link
+	if onlyChecks {
+		beside = l
+	}
+	next, err := p.open(ctx, beside)
+	switch {
+	case err != nil:
+		return nil, follow.Unreachable, err
+	case next.sameServer(l):
+		return next, follow.SameServer, nil
+	case next.replica.Load():
+		return next, follow.OtherReplica, errToReplica
+	}
+	if onlyChecks {
+		if err := p.dialer.loadScripts(ctx, next); err != nil {
+			return next, follow.Unreachable, err
+		}
+	}
+	if next.identity.Server == l.identity.Server {
+		return next, follow.Unidentified, nil
+	}
+	return next, follow.OtherMaster, nil
+}
+
+// testElsewhere returns an error unless the node replies on a new connection.
+func (p *Pool) testElsewhere(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, (connectTimeouts+1)*p.config.Timeout)
+	defer cancel()
+	var key string // that of the oldest call, so that a proxy asks the server that is silent
+	p.mu.Lock()
+	if flight := p.flight.all(); len(flight) > 0 {
+		key = flight[0].Script.Key
+	}
+	p.mu.Unlock()
+	l, err := p.dialer.dialLink(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.cut()
+	defer context.AfterFunc(ctx, l.cut)()
+	_, err = l.conn.DoWithTimeout(p.config.Timeout, "EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
+	if isReply(err) {
+		return nil
+	}
+	return err
+}
 
 // handOverLocked waits for the replies that l owes, with the mutex unlocked meanwhile, so that the
 // calls stay in order and none ends in doubt. Then it makes next the successor of l, if the policy
@@ -28,26 +293,96 @@ func (p *Pool) handOverLocked(ctx context.Context, l, next *link) bool {
 	return true
 }
 
-// nextLink returns the connection that has taken over, or else opens one.
-func (p *Pool) nextLink() (*link, error) {
-	p.mu.Lock()
-	next := p.successor
-	p.successor = nil
-	p.mu.Unlock()
-	if next != nil {
-		return next, nil
+// lookupFunc is the signature of [net.Resolver.LookupNetIP].
+type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// movedInDNS returns a [MovedFunc] that resolves the host of a again, or nil if a has no host name.
+func movedInDNS(a Address, lookup lookupFunc) MovedFunc {
+	host, _, _ := net.SplitHostPort(a.Endpoint)
+	if _, err := netip.ParseAddr(host); err == nil || a.Network != "tcp" {
+		return nil
 	}
-	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
-	return p.persist(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
+	return func(ctx context.Context, _ Identity, remote net.Addr) bool {
+		tcp, ok := remote.(*net.TCPAddr)
+		if !ok {
+			return false
+		}
+		ips, err := lookup(ctx, "ip", host)
+		return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return tcp.IP.Equal(ip.AsSlice()) })
+	}
 }
 
-// open has the dialer open a link, and reports a pause of the failover guard that it has found.
-func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
-	l, pause, err := p.dialer.open(ctx, beside, p.Stat().Identity)
-	if pause != 0 {
-		p.mu.Lock()
-		p.notePauseLocked(pause)
-		p.mu.Unlock()
+// reconnectPause is how old a connection to the wrong server must be before it is replaced.
+const reconnectPause = time.Second
+
+// Reconnect makes the pool connect again: its address has led to another node's server, and DNS may be right by now.
+func (p *Pool) Reconnect() {
+	p.mu.Lock()
+	l := p.link
+	lasted := l != nil && p.config.Clock.Elapsed()-l.since >= reconnectPause
+	p.mu.Unlock()
+	if lasted {
+		p.config.Logger.Warn("two addresses lead to one server, which has one vote", "node", p.name)
+		p.broken(l, errors.New("address has led to the server of another node"))
 	}
-	return l, err
+}
+
+// Abandon ends the connection, because its server has been replaced. It is for package redlock.
+func (p *Pool) Abandon() {
+	p.mu.Lock()
+	l, cause := p.link, errReplaced
+	if l != nil && l.late > 0 {
+		cause = ErrTimeout // Its calls fail, instead of waiting for a new connection.
+	}
+	p.mu.Unlock()
+	if l != nil {
+		p.broken(l, cause)
+	}
+}
+
+// broken ends a link that failed. Calls that wait are sent on the next one, unless the node becomes suspect.
+func (p *Pool) broken(l *link, cause error) {
+	cause = p.blame(l.endpoint, normalise(cause))
+	p.mu.Lock()
+	if p.link != l {
+		p.mu.Unlock()
+		return
+	}
+	var never deliveries
+	// If the connection worked or lasted, the server probably restarts, or closes idle ones: connect at once.
+	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= follow.Settled
+	if served && !errors.Is(cause, ErrTimeout) {
+		p.abandonLocked(cause)
+	} else {
+		p.endLocked(cause)
+		never = p.suspectLocked(cause)
+	}
+	p.mu.Unlock()
+	l.cut()
+	never.run()
+}
+
+// endLocked ends the current link; cut must follow. Then the reader delivers the cause to the calls in flight.
+func (p *Pool) endLocked(cause error) {
+	l := p.link
+	p.link = nil
+	l.readSide.recallLocked()
+	l.left.add(Result{Err: cause, Sent: Maybe, Server: l.identity.Server}, p.flight.take()...)
+}
+
+// abandonLocked is endLocked for a stale link, which a new one replaces at once. Calls in flight
+// that may be executed twice are sent again on the new link.
+func (p *Pool) abandonLocked(cause error) {
+	l := p.link
+	p.link, p.state, p.cause = nil, Connecting, nil
+	l.readSide.recallLocked()
+	for _, c := range p.flight.take() {
+		c.stale = true
+		if c.repeatable() && !c.reconnected && !c.expired {
+			c.reconnected = true
+			p.requeueLocked(c)
+		} else {
+			l.left.add(Result{Err: cause, Sent: Maybe, Server: l.identity.Server}, c)
+		}
+	}
 }

@@ -11,6 +11,20 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
+// startWriterLocked lets a goroutine send the calls that wait, unless there is a writer already.
+func (p *Pool) startWriterLocked() {
+	if l := p.becomeWriterLocked(); l != nil {
+		go p.write(l, true)
+	}
+}
+
+// resumeLocked is startWriterLocked for calls that have been held back. They do not wait for company.
+func (p *Pool) resumeLocked() {
+	if l := p.becomeWriterLocked(); l != nil {
+		go p.write(l, false)
+	}
+}
+
 // becomeWriterLocked makes the caller the writer, and returns the link: it must write.
 // It returns nil if there is a writer already, or nothing to send.
 func (p *Pool) becomeWriterLocked() *link {

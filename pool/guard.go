@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
@@ -103,4 +104,79 @@ func (p *Pool) notePauseLocked(left time.Duration) time.Duration {
 	}
 	p.pauseEnd = end
 	return left
+}
+
+// An old master misses the renewals on the new one, so its copy of a held lock expires. Keys linger
+// for long enough that this cannot happen while any client still has a proof of that server. But a
+// stalled server may execute an acquisition much later, and the node timeout that bounds the delay is
+// the rival's own. So a grant that arrives after the proof has ended counts only when a new proof has
+// come, and the server shows no pause under it.
+
+var errMasterChanged = errors.New("the master may have changed meanwhile")
+
+// verifyLateGrantLocked reports whether the grant for c has come too late to count by itself. Then
+// it queues the call that decides, whose receiver delivers the result of c.
+func (p *Pool) verifyLateGrantLocked(c *Call, grant Result) bool {
+	if p.config.FailoverGuard == 0 {
+		return false
+	}
+	now := p.config.Clock.Elapsed()
+	proven := now <= p.follower.ProvenUntil() && c.epoch == p.follower.Epoch()
+	if proven || !c.To.Wanted() { // An attempt that has ended counts no grant.
+		return false
+	}
+	grant.Stale = c.stale
+	verify := Call{Script: p.guard().Verify(), To: lateGrant{c.To, grant}, Node: c.Node, Began: now}
+	if patient, ok := c.To.(guide.Patient); ok {
+		verify.To = struct {
+			Receiver
+			guide.Patient
+		}{verify.To, patient}
+	}
+	p.handleLocked(p.link, follow.Event{Kind: follow.Used, Call: verify.follow()})
+	p.requeueLocked(verify)
+	return true
+}
+
+// lateGrant is the receiver of a [scripts.Guard.Verify]. It passes a grant on if that succeeds.
+type lateGrant struct {
+	to    Receiver
+	grant Result
+}
+
+func (g lateGrant) Wanted() bool { return g.to.Wanted() }
+
+func (g lateGrant) Deliver(node int, verification Result) {
+	err := verification.Err
+	if err == nil {
+		var state scripts.GuardState
+		if state, err = scripts.ParseGuard(verification.Reply); state.Left > 0 {
+			err = errMasterChanged
+		}
+	}
+	result := g.grant
+	if err != nil {
+		// The cause is not wrapped. A redirect or a pause would suggest that no key has been set.
+		result.Reply, result.Err = nil, errors.New("the lock was granted too late to count: "+err.Error())
+	}
+	g.to.Deliver(node, result)
+}
+
+// identifyLocked stores the identity of the node, and puts it in quarantine if it may have lost locks.
+func (p *Pool) identifyLocked(l *link) {
+	last, id := p.identity, l.identity // under the guard, a node without an identity is not used
+	p.identity = id
+	if p.config.RestartGuard == 0 || id.RunID == last.RunID && id.Server != 0 {
+		return // the same server process has forgotten nothing
+	}
+	// The uptime is the difference of two times in whole seconds, so the real one may be almost a second less.
+	up := max(0, id.Uptime-time.Second)
+	if p.connects > 1 || l.seamless {
+		up = 0 // another server may have granted locks under this address until now
+	}
+	quarantine := p.config.RestartGuard + p.config.RestartGuard/4 // our clock may be faster than that of a lock's holder
+	if end := l.since - up + quarantine; up < quarantine && end > p.quarantineEnd {
+		p.quarantineEnd = end
+		p.reportLocked(Change{Kind: Quarantined, For: end - l.since})
+	}
 }

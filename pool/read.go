@@ -1,0 +1,128 @@
+package pool
+
+import (
+	"errors"
+
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/refusal"
+)
+
+// read delivers the replies until the link has ended, and then the failure of the calls that were still in flight.
+func (p *Pool) read(l *link) {
+	defer p.stayLoggedIn(l.login)()
+	if l.wire != nil {
+		l.wire.taken = l.wire.framing.replies // those of the handshake
+		// First let those run who have their replies: they write, and one system call reads several answers.
+		l.wire.beforeRead = p.awaitCompany
+	}
+	for p.readReply(l) {
+		p.lend(l)
+	}
+	l.left.run()
+}
+
+// readReply reads and delivers one reply. It returns false when the link has ended.
+func (p *Pool) readReply(l *link) bool {
+	reply, err := l.conn.ReceiveWithTimeout(0)
+	if err != nil && !isReply(err) {
+		p.broken(l, err)
+		return false
+	}
+	if l.wire != nil {
+		l.wire.taken++
+	}
+	return p.replied(l, Result{Reply: reply, Err: err, Sent: Answered, Server: l.identity.Server})
+}
+
+// replied matches a reply to the oldest call in flight and delivers it. It returns false when the link has ended.
+func (p *Pool) replied(l *link, result Result) bool {
+	p.mu.Lock()
+	if p.skipAskingLocked(l) {
+		p.mu.Unlock()
+		return true
+	}
+	c, ok := p.flight.pop()
+	if !ok {
+		p.mu.Unlock()
+		p.broken(l, errors.New("reply without a call")) // unless the link has ended, and with it its calls
+		return false
+	}
+	l.replies++
+	p.timeReplyLocked(l, &c)
+	retried := false
+	if result.Err != nil {
+		kind := refusal.Of(result.Err)
+		p.noteRedirect(kind)
+		retried = p.retryRefusedLocked(l, c, kind)
+		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
+	} else {
+		l.accepted = true
+		if _, granted := result.Reply.(int64); granted && c.acquires() {
+			p.master = true
+			retried = p.verifyLateGrantLocked(&c, result)
+		}
+	}
+	if l.drained != nil && p.flight.len() == 0 {
+		l.drained()
+	}
+	p.startWriterLocked()
+	p.mu.Unlock()
+	if !retried {
+		result.Stale = c.stale
+		c.To.Deliver(c.Node, result)
+	}
+	return true
+}
+
+// skipAskingLocked reports whether the next reply is that to the ASKING before a call.
+func (p *Pool) skipAskingLocked(l *link) bool {
+	flight := p.flight.all()
+	l.asked = len(flight) > 0 && flight[0].Asking && !l.asked
+	return l.asked
+}
+
+// retryRefusedLocked queues a refused call again if that may help, and reports whether it did. A
+// call is retried once in each way: with its source, with its side keys renamed, without them, and
+// on a new connection.
+func (p *Pool) retryRefusedLocked(l *link, c Call, kind refusal.Kind) bool {
+	refused := follow.Event{Kind: follow.Refused, Call: c.follow(), Refusal: kind}
+	switch {
+	case p.reroutes(kind):
+		return false
+	case !c.withSource && kind == refusal.NoScript:
+		c.withSource = true
+		p.handleLocked(l, refused)
+	case !c.slotted && kind == refusal.CrossSlot:
+		p.slotted = true
+	case c.Script.Bare != nil && (kind == refusal.Forbidden || kind == refusal.CrossSlot):
+		c.Script = c.Script.Bare
+	case p.handleLocked(l, refused).Has(follow.Retry) && !c.reconnected && !c.expired:
+		c.reconnected = true
+	default:
+		return false
+	}
+	p.requeueLocked(c)
+	return true
+}
+
+// transientLocked marks a refusal that is likely to pass: a cluster has another master for the key,
+// the address may have led to a master before and may soon do so again, Sentinels may lag, or the
+// next credentials may be better.
+func (p *Pool) transientLocked(l *link, kind refusal.Kind, err error) error {
+	wasMaster := p.master || p.address.MasterName != "" || p.config.Clock.Elapsed()-l.since >= follow.Settled
+	if p.reroutes(kind) || kind == refusal.ReadOnly && wasMaster || kind == refusal.LoggedOut && p.config.Credentials != nil {
+		return refusal.Transient(err)
+	}
+	return err
+}
+
+// requeueLocked queues a call that was sent before, with a new timeout. It goes before all calls
+// that were started later and are not in flight yet.
+func (p *Pool) requeueLocked(c Call) {
+	now := p.config.Clock.Elapsed()
+	c.resent, c.late, c.deadline = true, false, now+p.config.Timeout
+	if p.due == 0 { // the timer may have been for nobody but this call, which was late
+		p.armLocked(now, c.deadline)
+	}
+	p.waiting[resends].push(c)
+}
