@@ -42,7 +42,7 @@ var (
 )
 
 func (c *Call) follow() follow.Call {
-	return follow.Call{Began: c.Began, Effect: c.Script.Effect, Referred: c.Asking}
+	return follow.Call{Began: c.Began, Effect: c.Script.Effect, Redirected: c.Asking}
 }
 
 func (p *Pool) viewLocked(l *link) follow.View {

@@ -411,9 +411,9 @@ func TestARetiredUserIsReplacedAsSoonAsThereAreNewCredentials(t *testing.T) {
 func TestAnOldMasterIsNoPermanentFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var deposed atomic.Bool
+		var demoted atomic.Bool
 		f := serve(t, &fake{handle: func(int, net.Conn, []string) string {
-			if deposed.Load() {
+			if demoted.Load() {
 				return readOnly
 			}
 			return ":1\r\n"
@@ -421,7 +421,7 @@ func TestAnOldMasterIsNoPermanentFailure(t *testing.T) {
 		r := f.rig(t)
 		r.mustCall(t, acquire("key", "token"))
 		time.Sleep(time.Hour)
-		deposed.Store(true)
+		demoted.Store(true)
 		for range 20 { // the name still leads there
 			err := r.call(t, acquire("key", "token")).Err
 			require.Error(t, err)

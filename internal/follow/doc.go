@@ -31,7 +31,7 @@
 //  8. prove: Under the failover guard, a call that grants or prolongs a lock needs proof that the
 //     address led to this server within the last second. A check gives that, and so does an answer
 //     in which witnesses vouch for the server. A busy pool gets it early, and failures back off.
-//     In a cluster only witnesses give proof, and calls leave a server that they have deposed.
+//     In a cluster only witnesses give proof, and calls leave a server once the slot has another owner.
 //     The latest proof also says in which epoch the witnesses have named the server.
 //  9. restart: Under the restart guard, a server that has lost its scripts may have restarted behind
 //     a proxy. No key is set until a later check has reached it. A server that hides its run id is

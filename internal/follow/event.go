@@ -46,9 +46,8 @@ type View struct {
 type Call struct {
 	Began  time.Duration
 	Effect scripts.Effect
-	// Referred says that a server has had the call under a proof, and has passed it on because it
-	// is moving the slot here.
-	Referred bool
+	// Redirected is set if a verified master has sent the call here with ASK.
+	Redirected bool
 }
 
 // Kind is what has happened.
@@ -60,7 +59,7 @@ const (
 	Blocked                   // Call is next, and [Unproven]
 	Refused                   // the server has refused Call with Refusal
 	Announced                 // somebody has heard of a failover
-	Answered                  // the question has Answer, or has failed with Err; Deposed has both
+	Answered                  // the question has Answer, or has failed with Err; OwnerChanged has both
 	Checked                   // Dial has Finding, or has failed with Err
 	Drained                   // nothing is in flight any more, or the time for that is over
 	Tested                    // the test has had a reply, or has failed with Err
@@ -93,7 +92,9 @@ const (
 	Unmoved Answer = iota // nothing suggests that the address has moved
 	Moved
 	Vouched // a majority of witnesses names the very server of the connection
-	Deposed // it names a server that another pool reaches
+	// OwnerChanged means that most members of a cluster name another server as the slot's owner.
+	// Another pool reaches that server.
+	OwnerChanged
 )
 
 // Finding is where the connection of a check has led.

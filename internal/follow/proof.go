@@ -46,7 +46,7 @@ func (p *Policy) Proving(c Call) bool {
 	return !p.proven(c) && underWay && (p.Failure() == nil || p.conn.proof.failedAt < c.Began)
 }
 
-func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Referred }
+func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Redirected }
 
 func (p *Policy) awaitsCheck(c Call) bool {
 	return p.conn.proof.awaited != 0 && (c.Effect == scripts.Grants || c.Effect == scripts.Restores)

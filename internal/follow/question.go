@@ -53,7 +53,7 @@ func (p *Policy) answered(a *Action, e Event, v View) {
 		p.conn.proof.byWitnesses = p.conn.Elected
 	}
 	switch {
-	case e.Answer == Deposed:
+	case e.Answer == OwnerChanged:
 		a.Do |= Divert
 	case e.Answer == Moved:
 		p.moved(a, asked.holdUntil, v)

@@ -36,7 +36,7 @@ var (
 		"answered": follow.Answered, "checked": follow.Checked, "drained": follow.Drained, "tested": follow.Tested,
 	}
 	effects  = map[string]scripts.Effect{"grant": scripts.Grants, "renewal": scripts.Prolongs}
-	answers  = map[string]follow.Answer{"moved": follow.Moved, "vouched": follow.Vouched, "deposed": follow.Deposed}
+	answers  = map[string]follow.Answer{"moved": follow.Moved, "vouched": follow.Vouched, "owner-changed": follow.OwnerChanged}
 	findings = map[string]follow.Finding{"same": follow.SameServer, "master": follow.OtherMaster, "replica": follow.OtherReplica, "unidentified": follow.Unidentified}
 	refusals = map[string]refusal.Kind{
 		"readonly": refusal.ReadOnly, "oom": refusal.Unwritable, "noperm": refusal.Forbidden, "noscript": refusal.NoScript, "wrongtype": refusal.WrongType,
@@ -93,7 +93,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 		e.Call.Began = start + began
 		return err
 	})
-	f.BoolVar(&e.Call.Referred, "referred", false, "")
+	f.BoolVar(&e.Call.Redirected, "redirected", false, "")
 	f.BoolVar(&c.Anonymous, "anonymous", false, "")
 	f.IntVar(&v.InFlight, "in-flight", v.InFlight, "")
 	f.Uint64Var(&v.Replies, "replies", v.Replies, "")

@@ -41,11 +41,11 @@ func (n *cluster) elect(ctx context.Context, endpoint, id string) (guide.Verdict
 	if owner.Endpoint == "" {
 		return guide.Verdict{}, errors.New("the cluster's members know no address for the owner of the locks' slot")
 	}
-	deposed := fmt.Errorf("most of the cluster's members name %s as the owner of the locks' slot", owner.Endpoint)
+	otherOwner := fmt.Errorf("most of the cluster's members name %s as the owner of the locks' slot", owner.Endpoint)
 	if owner.Endpoint == endpoint {
-		return guide.Verdict{Answer: follow.Moved}, deposed // The address has come to lead to another member.
+		return guide.Verdict{Answer: follow.Moved}, otherOwner // The address has come to lead to another member.
 	}
-	return guide.Verdict{Answer: follow.Deposed}, cmp.Or(n.install(owner.Endpoint), deposed)
+	return guide.Verdict{Answer: follow.OwnerChanged}, cmp.Or(n.install(owner.Endpoint), otherOwner)
 }
 
 // install routes the locks' slot to the winner of an election.
