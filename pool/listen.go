@@ -17,6 +17,8 @@ const (
 	pingEvery = 5 * time.Second
 	// forbiddenPause is the pause after a failure that only a change of configuration can fix.
 	forbiddenPause = time.Minute
+	// stableSubscription is how long a subscription must have lasted for the backoff to start over.
+	stableSubscription = 500 * time.Millisecond
 )
 
 // Listen subscribes to the channel on which the node's scripts call this process, over a connection of its own, until
@@ -40,7 +42,7 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 		began := p.config.Clock.Elapsed()
 		err := p.dialer.dialError(p.ctx, p.receive(subscribed, received))
 		subscribed("", err)
-		if p.config.Clock.Elapsed()-began > maxPause {
+		if p.config.Clock.Elapsed()-began > stableSubscription {
 			pause = minPause // it worked for a while
 		}
 		if Permanent(err) {
