@@ -54,7 +54,7 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 		switch err := normalise(r.Err); {
 		case err == nil, isReply(r.Err):
 		case errors.Is(err, ErrTimeout), !isReply(replies[0].Err):
-			return nil, p.blame(l.endpoint, err)
+			return nil, p.withEndpoint(l.endpoint, err)
 		default:
 			return nil, replies[0].Err // the node has said why it closes the connection
 		}

@@ -11,6 +11,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/hedge"
 )
 
+// This file keeps a pool connected: it decides when the dialer tries again, and puts a new
+// connection into use.
+
 // Pauses between two attempts to reach a suspect node: the first, and the longest, before randomisation.
 const (
 	minPause = 25 * time.Millisecond
@@ -45,13 +48,13 @@ func (p *Pool) nextLink() (*link, error) {
 		return next, nil
 	}
 	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
-	return p.persist(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
+	return p.connectWithRetries(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
 }
 
-// persist makes attempts to open a link until one succeeds, or none is running any more. The next
-// begins when the newest is slow, a moment after it has failed, or when news has a value. Then the
-// function failed is told why there is no link yet.
-func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, error), news <-chan struct{}, failed func(error)) (*link, error) {
+// connectWithRetries makes attempts to open a link until one succeeds, or none is running any more.
+// The next begins when the newest is slow, a moment after it has failed, or when news has a value.
+// Then the function failed is told why there is no link yet.
+func (p *Pool) connectWithRetries(ctx context.Context, open func(context.Context) (*link, error), news <-chan struct{}, failed func(error)) (*link, error) {
 	group := hedge.New(ctx, (*link).cut)
 	defer group.Close()
 	for {

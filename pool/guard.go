@@ -51,14 +51,15 @@ var errNoGuard = errors.New("the failover guard cannot work")
 func (s *settings) guard() scripts.Guard {
 	pause := s.config.FailoverGuard + follow.ProofLasts + addressLag
 	// An old master misses the renewals on the new one. It must keep the key for as long as a rival can
-	// have a proof of it; see late_grant.go. The timeout is for rivals of earlier releases, which accept
-	// a grant for that much longer.
+	// have a proof of it; see verifyLateGrantLocked. The timeout is for rivals of earlier releases,
+	// which accept a grant for that much longer.
 	linger := addressLag + follow.ProofLasts + s.config.Timeout
 	// The server's clock may be faster than that of a lock's holder.
 	return scripts.Guard{KeyPrefix: s.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
 }
 
-// inTerm adds to a call the term in which witnesses have named the server of l, if it has witnesses.
+// inTerm adds to a call the term in which Sentinels or cluster members have named the server of l.
+// A standalone server has no term.
 func (s *settings) inTerm(c *scripts.Call, l *link, epoch uint64) *scripts.Call {
 	switch {
 	case s.config.FailoverGuard == 0:
@@ -127,11 +128,11 @@ func (p *Pool) verifyLateGrantLocked(c *Call, grant Result) bool {
 	}
 	grant.Stale = c.stale
 	verify := Call{Script: p.guard().Verify(), To: lateGrant{c.To, grant}, Node: c.Node, Began: now}
-	if patient, ok := c.To.(guide.Patient); ok {
+	if waiter, ok := c.To.(guide.Patient); ok {
 		verify.To = struct {
 			Receiver
 			guide.Patient
-		}{verify.To, patient}
+		}{verify.To, waiter}
 	}
 	p.handleLocked(p.link, follow.Event{Kind: follow.Used, Call: verify.follow()})
 	p.requeueLocked(verify)

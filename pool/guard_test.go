@@ -322,7 +322,7 @@ func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 					}
 					return "*2\r\n:0\r\n" + bulk("replid")
 				}
-				r, b := w.fake.rig(t, withFailoverGuard, withTimeout(4*stall), withWitnesses(follow.Unmoved, &w.epoch)), newBox()
+				r, b := w.fake.rig(t, withFailoverGuard, withTimeout(4*stall), withSentinels(follow.Unmoved, &w.epoch)), newBox()
 				id := r.send(b, acquire("key", "rival"))
 				synctest.Wait()
 				test.meanwhile(&w, r)

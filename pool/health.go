@@ -98,6 +98,6 @@ func (p *Pool) report() {
 // suspectLocked makes the node suspect, and fails the calls that may not wait any longer.
 func (p *Pool) suspectLocked(cause error) (never deliveries) {
 	p.setHealthLocked(cause)
-	never.add(Result{Err: cause}, p.takeImpatientLocked(&never, math.MaxInt64, func(*Call) error { return cause })...)
+	never.add(Result{Err: cause}, p.takeTimedOutLocked(&never, math.MaxInt64, func(*Call) error { return cause })...)
 	return never
 }

@@ -66,7 +66,7 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	p.mu.Lock()
 	p.endSubscription = cancel
 	p.mu.Unlock()
-	l, err := p.persist(ctx, p.dialer.dialLink, nil, func(err error) { subscribed("", err) })
+	l, err := p.connectWithRetries(ctx, p.dialer.dialLink, nil, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

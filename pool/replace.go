@@ -15,7 +15,10 @@ import (
 	"github.com/redquorum/go-redlock/internal/topology"
 )
 
-// This file carries out what a [follow.Policy] decides about the connection in use.
+// This file replaces the connection in use. A [follow.Policy] decides when to leave a connection
+// that is still open, and handleLocked carries that out. To see where the address leads now, the
+// pool opens a second connection, which may then take over; package follow calls that a check.
+// A connection that has failed ends in broken. The loop in connect.go then opens the next one.
 
 // follower is the policy, and what its actions need. Pool.mu guards it.
 type follower struct {
@@ -24,7 +27,7 @@ type follower struct {
 	timerAt     time.Duration
 	connection  context.Context // of what serves the link in use; nil before the first
 	cancel      context.CancelFunc
-	dials       context.Context // of the checks; nil while there are none
+	dials       context.Context // of second connections; nil while there are none
 	cancelDials context.CancelFunc
 }
 
@@ -103,17 +106,17 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 	}
 	if a.Has(follow.Ask) {
 		ctx := f.connection
-		p.wg.Go(func() { p.conclude(l, p.askWhetherMoved(ctx, l)) })
+		p.wg.Go(func() { p.handleAndResume(l, p.askWhetherMoved(ctx, l)) })
 	}
 	if a.Has(follow.Dial) {
 		if f.dials == nil {
 			f.dials, f.cancelDials = context.WithCancel(p.ctx)
 		}
 		ctx := f.dials
-		p.wg.Go(func() { p.check(ctx, l, a) })
+		p.wg.Go(func() { p.openSecond(ctx, l, a) })
 	}
 	if a.Has(follow.Test) {
-		p.wg.Go(func() { p.conclude(l, follow.Event{Kind: follow.Tested, Err: p.testElsewhere(p.ctx)}) })
+		p.wg.Go(func() { p.handleAndResume(l, follow.Event{Kind: follow.Tested, Err: p.testNewConnection(p.ctx)}) })
 	}
 	if a.Has(follow.Drop) {
 		cause := errSilent
@@ -126,8 +129,8 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 	return a
 }
 
-// conclude tells the policy of an event after which calls may be free to go.
-func (p *Pool) conclude(l *link, e follow.Event) {
+// handleAndResume tells the policy of an event, and sends the calls that no longer have to wait.
+func (p *Pool) handleAndResume(l *link, e follow.Event) {
 	p.mu.Lock()
 	var diverted deliveries
 	if p.handleLocked(l, e).Has(follow.Divert) {
@@ -177,7 +180,8 @@ func (p *Pool) Recheck() {
 	}
 }
 
-// askWhetherMoved asks the witnesses that have named the server of l, or else Config.Moved.
+// askWhetherMoved asks the Sentinels or cluster members that have named the server of l, or else
+// Config.Moved.
 func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 	ctx, cancel := context.WithTimeout(ctx, p.slowLimit())
 	defer cancel()
@@ -194,8 +198,8 @@ func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 	return follow.Event{Kind: follow.Answered, Answer: verdict.Answer, Epoch: verdict.Epoch, Err: err}
 }
 
-// check opens a connection beside l, and lets it take over if the policy says so.
-func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
+// openSecond opens a second connection beside l, and lets it take over if the policy says so.
+func (p *Pool) openSecond(ctx context.Context, l *link, dial follow.Action) {
 	e := follow.Event{Kind: follow.Checked, Dial: dial.Dial}
 	var next *link
 	next, e.Finding, e.Err = p.compare(ctx, l, dial.OnlyChecks)
@@ -219,13 +223,13 @@ func (p *Pool) check(ctx context.Context, l *link, dial follow.Action) {
 	}
 }
 
-// compare opens a new link and says where it leads. A link that only checks loads no scripts, unless
-// it turns out to be needed.
-func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, follow.Finding, error) {
+// compare opens a new link and says where it leads. With onlyCompares, the link loads no scripts
+// unless it leads to another master, and so may take over.
+func (p *Pool) compare(ctx context.Context, l *link, onlyCompares bool) (*link, follow.Finding, error) {
 	ctx, done := p.dialer.limitAttempt(ctx)
 	defer done()
 	var beside *link
-	if onlyChecks {
+	if onlyCompares {
 		beside = l
 	}
 	next, err := p.open(ctx, beside)
@@ -237,7 +241,7 @@ func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, fo
 	case next.replica.Load():
 		return next, follow.OtherReplica, errToReplica
 	}
-	if onlyChecks {
+	if onlyCompares {
 		if err := p.dialer.loadScripts(ctx, next); err != nil {
 			return next, follow.Unreachable, err
 		}
@@ -248,8 +252,8 @@ func (p *Pool) compare(ctx context.Context, l *link, onlyChecks bool) (*link, fo
 	return next, follow.OtherMaster, nil
 }
 
-// testElsewhere returns an error unless the node replies on a new connection.
-func (p *Pool) testElsewhere(ctx context.Context) error {
+// testNewConnection returns an error unless the node replies on a new connection.
+func (p *Pool) testNewConnection(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, (connectTimeouts+1)*p.config.Timeout)
 	defer cancel()
 	var key string // that of the oldest call, so that a proxy asks the server that is silent
@@ -342,7 +346,7 @@ func (p *Pool) Abandon() {
 
 // broken ends a link that failed. Calls that wait are sent on the next one, unless the node becomes suspect.
 func (p *Pool) broken(l *link, cause error) {
-	cause = p.blame(l.endpoint, normalise(cause))
+	cause = p.withEndpoint(l.endpoint, normalise(cause))
 	p.mu.Lock()
 	if p.link != l {
 		p.mu.Unlock()

@@ -101,7 +101,7 @@ func TestAServerThatIsBeingLeftGetsNoAcquisition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMovable(t, func(server string) string {
-			time.Sleep(timeout / 3) // asked twice, this outlasts the pause for a check
+			time.Sleep(timeout / 3) // asked twice, this outlasts the pause for a second connection
 			return infoOfMaster(server)
 		})
 		r := m.rig(t, withMoved(func(context.Context) bool { return m.moved.Load() }))
@@ -128,7 +128,7 @@ func TestProbesAreRareAndAnIdlePoolMakesNone(t *testing.T) {
 	}
 }
 
-func TestAFailedCheckLeavesAWorkingConnectionAlone(t *testing.T) {
+func TestAFailedSecondConnectionLeavesAWorkingConnectionAlone(t *testing.T) {
 	t.Parallel()
 	for name, newInfo := range map[string]string{
 		"the new server hangs": "",
@@ -249,9 +249,9 @@ func TestAConnectionLoadsScriptsOnlyIfItTakesOver(t *testing.T) {
 	})
 }
 
-func TestWitnessesSpareTheGuardItsConnectionsAndAreNamedWhenTheyFail(t *testing.T) {
+func TestSentinelsSpareTheGuardItsConnectionsAndAreNamedWhenTheyFail(t *testing.T) {
 	t.Parallel()
-	down := errors.New("the witnesses are down")
+	down := errors.New("the Sentinels are down")
 	for want, failure := range map[string]func(context.Context) error{
 		down.Error():           func(context.Context) error { return down },
 		"asking the Sentinels": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
@@ -278,7 +278,8 @@ func TestWitnessesSpareTheGuardItsConnectionsAndAreNamedWhenTheyFail(t *testing.
 	}
 }
 
-// The new epoch comes with a question if the witnesses vouch for the server, and otherwise with a check.
+// The new epoch comes with a question if the Sentinels confirm the server, and otherwise with a
+// second connection.
 func TestAGrantOnAnOpenConnectionBringsTheLatestEpoch(t *testing.T) {
 	t.Parallel()
 	for _, answer := range []follow.Answer{follow.Vouched, follow.Unmoved} {
@@ -293,7 +294,7 @@ func TestAGrantOnAnOpenConnectionBringsTheLatestEpoch(t *testing.T) {
 				}
 				return greet(n, conn, args)
 			}
-			r := f.rig(t, withFailoverGuard, withWitnesses(answer, &epoch))
+			r := f.rig(t, withFailoverGuard, withSentinels(answer, &epoch))
 			for _, next := range []uint64{4, 7} {
 				epoch.Store(next)
 				time.Sleep(2 * time.Second)
@@ -304,8 +305,8 @@ func TestAGrantOnAnOpenConnectionBringsTheLatestEpoch(t *testing.T) {
 	}
 }
 
-// withWitnesses has witnesses name the fake server in the present epoch.
-func withWitnesses(answer follow.Answer, epoch *atomic.Uint64) option {
+// withSentinels has Sentinels name the fake server in the present epoch.
+func withSentinels(answer follow.Answer, epoch *atomic.Uint64) option {
 	judge := func(context.Context, topology.Server) (guide.Verdict, error) {
 		return guide.Verdict{Answer: answer, Epoch: epoch.Load()}, nil
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
+// This file times calls out. Each pool has one timer, the watchdog, which runs handleTimeouts at
+// the earliest deadline. A timeout alone does not end the connection; see replace.go.
+
 // timing is what the pool needs to time a call out. The receiver waits for a node timeout from when
 // the call began. The node is judged from when the call was sent, so time that the call spent
 // queued in the client does not count against it.
@@ -66,9 +69,9 @@ func (p *Pool) mayFollowLocked(c *Call) bool {
 // mayWaitLocked reports whether an unsent call stays queued beyond its timeout, because the proof that
 // it needs is only slow. A retry would need a newer proof, and so might never get one in time.
 func (p *Pool) mayWaitLocked(c *Call) bool {
-	to, patient := c.To.(guide.Patient)
+	to, canWait := c.To.(guide.Patient)
 	switch {
-	case !patient, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
+	case !canWait, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
 		return false
 	case p.link != nil:
 		hasItsProof := c.expired && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
@@ -79,9 +82,9 @@ func (p *Pool) mayWaitLocked(c *Call) bool {
 	return c.Script.Effect == scripts.Prolongs && errors.Is(p.cause, ErrTimeout) && cluster == nil && !p.member
 }
 
-// takeImpatientLocked removes and returns the unsent calls that are due by a time and may not wait.
+// takeTimedOutLocked removes and returns the unsent calls that are due by a time and may not wait.
 // The receivers of the others are told once of the delay, and those calls are due again later.
-func (p *Pool) takeImpatientLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
+func (p *Pool) takeTimedOutLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
 	return p.waiting.takeIf(func(c *Call) bool {
 		if c.deadline > due || !p.mayWaitLocked(c) {
 			return c.deadline <= due
@@ -115,12 +118,12 @@ func (p *Pool) watchLocked(deadline time.Duration) bool {
 func (p *Pool) armLocked(now, due time.Duration) {
 	p.due = due
 	p.wg.Add(1)
-	p.watchdog = time.AfterFunc(due-now, p.checkDue)
+	p.watchdog = time.AfterFunc(due-now, p.handleTimeouts)
 }
 
-// checkDue runs when a call may be overdue. It lets the reader have its turn first, and then judges as
-// of when it fired.
-func (p *Pool) checkDue() {
+// handleTimeouts runs when the watchdog fires. It first yields to the reader, and then times out
+// the calls that were overdue when the watchdog fired.
+func (p *Pool) handleTimeouts() {
 	defer p.wg.Done()
 	fired := p.config.Clock.Elapsed()
 	p.yield()
@@ -129,7 +132,7 @@ func (p *Pool) checkDue() {
 	excuse := fired-p.due > p.config.Timeout/2 && !p.graceUsed
 	p.due, p.graceUsed = 0, false
 	var results deliveries
-	earliest := now + checkPause
+	earliest := now + minWatchdogInterval
 	switch next := p.nextDueLocked(); {
 	case next == 0 || next > fired: // no call is overdue
 		earliest = now
@@ -148,8 +151,8 @@ func (p *Pool) checkDue() {
 	results.run()
 }
 
-// checkPause keeps the watchdog from firing for every single call.
-const checkPause = time.Millisecond
+// minWatchdogInterval keeps the watchdog from firing for every single call.
+const minWatchdogInterval = time.Millisecond
 
 // nextDueLocked returns the earliest deadline of a call that is not late yet; 0 if there is none.
 func (p *Pool) nextDueLocked() (next time.Duration) {
@@ -165,7 +168,7 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
-	l, due, cause := p.link, p.takeImpatientLocked(&results, now, p.heldBackLocked), ErrOverloaded
+	l, due, cause := p.link, p.takeTimedOutLocked(&results, now, p.heldBackLocked), ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])
 	}
@@ -186,7 +189,7 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		l.late++
 	}
 	if l.late > 0 {
-		cause = p.blame(l.endpoint, ErrTimeout)
+		cause = p.withEndpoint(l.endpoint, ErrTimeout)
 		if p.state == Up {
 			p.setHealthLocked(cause)
 			p.window.shrink(now, p.flight.len())
