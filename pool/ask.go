@@ -38,7 +38,7 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 	defer context.AfterFunc(p.ctx, cancel)()                                            //nolint:contextcheck // Close ends it as well
 	connecting, connected := context.WithTimeout(ctx, connectTimeouts*p.config.Timeout) // A person is waiting.
 	defer connected()
-	l, err := p.dialLink(connecting)
+	l, err := p.dialer.dialLink(connecting)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 		switch err := normalise(r.Err); {
 		case err == nil, isReply(r.Err):
 		case errors.Is(err, ErrTimeout), !isReply(replies[0].Err):
-			return nil, p.blame(l.endpoint, err)
+			return nil, p.withEndpoint(l.endpoint, err)
 		default:
 			return nil, replies[0].Err // the node has said why it closes the connection
 		}
@@ -72,7 +72,7 @@ func (p *Pool) Connect(ctx context.Context) (redis.Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, p.slowLimit())
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
-	l, err := p.dialLink(dialing)
+	l, err := p.dialer.dialLink(dialing)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/guide"
 )
 
 // DialFunc opens a network connection to a node.
@@ -92,3 +93,13 @@ type Config struct {
 
 	guided //nolint:unused // guide.Of reaches it
 }
+
+// settings describes the server of a pool. It never changes, so the pool and its dialer each have a copy.
+type settings struct {
+	config  Config // with its defaults, and without the address, which may have a password
+	address Address
+	member  bool // the pool was made by [Pool.Member]
+}
+
+// guided gives Config a guide, which only this repository can set.
+type guided = guide.Holder //nolint:unused // guide.Of reaches it

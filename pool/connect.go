@@ -3,111 +3,74 @@ package pool
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync/atomic"
+	"math/rand/v2"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/hedge"
 )
 
-// An attempt to connect that outlasts the calls that wait for it goes on beside newer ones, for
-// [follow.SlowLimit] at most. This file keeps such attempts bounded, and knows what they wait for.
+// This file keeps a pool connected: it decides when the dialer tries again, and puts a new
+// connection into use.
 
+// Pauses between two attempts to reach a suspect node: the first, and the longest, before randomisation.
 const (
-	connectTimeouts = follow.ConnectTimeouts
-	// maxSlowAttempts is how many attempts may go on at once. Further ones end after connectTimeouts.
-	maxSlowAttempts = 8
+	minPause = 25 * time.Millisecond
+	maxPause = 500 * time.Millisecond
 )
 
-// A stage is a part of connecting that an error names if it is slow.
-type stage uint8
-
-const (
-	lookingUp stage = iota
-	awaitingCredentials
-	shakingHands // in TLS
-	dialling
-	stages
-)
-
-// stageTimeouts has the form of [ErrTimeout] for each stage.
-var stageTimeouts = [stages]error{
-	lookingUp:           fmt.Errorf("connecting: looking up the host name: %w", ErrTimeout),
-	awaitingCredentials: fmt.Errorf("connecting: asking for credentials: %w", ErrTimeout),
-	// A server without TLS may never answer.
-	shakingHands: fmt.Errorf("connecting: TLS handshake: %w (check whether the port uses TLS)", ErrTimeout),
-	dialling:     fmt.Errorf("connecting: dialling: %w", ErrTimeout),
-}
-
-// attempts describes the attempts to connect that are running.
-type attempts struct {
-	running  atomic.Int32
-	inStage  [stages]atomic.Int32
-	endpoint atomic.Pointer[string] // that the newest is trying; nil while it locates the server
-}
-
-// enter notes that an attempt is in a stage until it calls leave.
-func (a *attempts) enter(s stage) (leave func()) {
-	a.inStage[s].Add(1)
-	return func() { a.inStage[s].Add(-1) }
-}
-
-// connectTimeout returns the error for calls that time out while the pool connects.
-func (p *Pool) connectTimeout() error {
-	endpoint := p.attempts.endpoint.Load()
-	switch {
-	case endpoint == nil && p.address.MasterName != "":
-		return errLocateTimeout
-	case endpoint == nil:
-		return errConnectTimeout
-	}
-	for s := range stages {
-		if p.attempts.inStage[s].Load() > 0 {
-			return p.blame(*endpoint, stageTimeouts[s])
+// run keeps the node connected until the pool is closed. It also reads the replies, so the
+// results of one connection are delivered before the next one opens.
+func (p *Pool) run() {
+	for next := minPause; p.ctx.Err() == nil; {
+		l, err := p.nextLink()
+		if p.connected(l, err) {
+			p.read(l)
+			if p.config.Clock.Elapsed()-l.since >= follow.Settled {
+				next = minPause // it worked for a while
+			}
+		}
+		if p.Stat().State == Suspect { // otherwise it connects again at once
+			sleep(p.ctx, jittered(next))
+			next = min(2*next, maxPause)
 		}
 	}
-	return p.blame(*endpoint, errConnectTimeout)
 }
 
-// slowLimit returns for how long work may go on that is only slow.
-func (p *Pool) slowLimit() time.Duration {
-	return max(connectTimeouts*p.config.Timeout, follow.SlowLimit)
-}
-
-// limitAttempt returns the context of one attempt to connect. The caller calls done when that has ended.
-func (p *Pool) limitAttempt(ctx context.Context) (_ context.Context, done func()) {
-	limit := p.slowLimit()
-	if p.attempts.running.Add(1) > maxSlowAttempts {
-		limit = connectTimeouts * p.config.Timeout
+// nextLink returns the connection that has taken over, or else opens one.
+func (p *Pool) nextLink() (*link, error) {
+	p.mu.Lock()
+	next := p.successor
+	p.successor = nil
+	p.mu.Unlock()
+	if next != nil {
+		return next, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	return ctx, func() {
-		cancel()
-		p.attempts.running.Add(-1)
-	}
+	open := func(ctx context.Context) (*link, error) { return p.open(ctx, nil) }
+	return p.connectWithRetries(p.ctx, open, p.announced, func(err error) { p.connected(nil, err) })
 }
 
-// persist makes attempts to open a link until one succeeds, or none is running any more. The next
-// begins when the newest is slow, a moment after it has failed, or when news has a value. Then the
-// function failed is told why there is no link yet.
-func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, error), news <-chan struct{}, failed func(error)) (*link, error) {
+// connectWithRetries makes attempts to open a link until one succeeds, or none is running any more.
+// The next begins when the newest is slow, a moment after it has failed, or when news has a value.
+// Then the function failed is told why there is no link yet.
+func (p *Pool) connectWithRetries(ctx context.Context, open func(context.Context) (*link, error), news <-chan struct{}, failed func(error)) (*link, error) {
 	group := hedge.New(ctx, (*link).cut)
 	defer group.Close()
 	for {
-		if group.Interrupt = news; p.attempts.running.Load() > 2*maxSlowAttempts {
+		if group.Interrupt = news; p.dialer.attempts.running.Load() > 2*maxSlowAttempts {
 			group.Interrupt = nil // A flood of announcements must not become one of connections.
 		}
 		began, slow := p.config.Clock.Elapsed(), connectTimeouts*p.config.Timeout
 		group.Start(func(ctx context.Context) (*link, error) {
-			ctx, done := p.limitAttempt(ctx)
+			ctx, done := p.dialer.limitAttempt(ctx)
 			defer done()
 			return open(ctx)
 		})
 		l, err := group.Await(slow)
 		if pending := errors.Is(err, hedge.ErrPending); pending && p.config.Clock.Elapsed()-began >= slow {
 			p.yield()
-			failed(p.unlessStarved(p.connectTimeout()))
+			failed(p.unlessStarved(p.dialer.connectTimeout()))
 		} else if !pending && err != nil && group.Running() {
 			failed(err)
 			l, err = group.Await(jittered(maxPause))
@@ -115,5 +78,68 @@ func (p *Pool) persist(ctx context.Context, open func(context.Context) (*link, e
 		if err == nil || !group.Running() {
 			return l, err
 		}
+	}
+}
+
+// open has the dialer open a link, and reports a pause of the failover guard that it has found.
+func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
+	l, pause, err := p.dialer.open(ctx, beside, p.Stat().Identity)
+	if pause != 0 {
+		p.mu.Lock()
+		p.notePauseLocked(pause)
+		p.mu.Unlock()
+	}
+	return l, err
+}
+
+// connected uses the new link, or handles the failure. It reports whether the link is in use.
+func (p *Pool) connected(l *link, err error) bool {
+	p.mu.Lock()
+	switch {
+	case p.state == Closed:
+		p.mu.Unlock()
+		if l != nil {
+			l.cut()
+		}
+		return false
+	case err != nil:
+		err = p.hintAtTLSLocked(err)
+		never := p.suspectLocked(err)
+		p.mu.Unlock()
+		never.run()
+		return false
+	}
+	p.link = l
+	if !l.seamless {
+		p.connects++
+		// The subscription must lead to the server that gets the calls: no other sees that somebody listens.
+		if p.endSubscription != nil {
+			p.endSubscription()
+		}
+	}
+	l.since = p.config.Clock.Elapsed()
+	p.setHealthLocked(nil)
+	replaced := !l.seamless && p.connects > 1 && (l.identity.Server == 0 || l.identity.Server != p.identity.Server)
+	p.identifyLocked(l)
+	p.window.reconnected()
+	p.followLocked(l)
+	p.resumeLocked()
+	p.mu.Unlock()
+	if tell := guide.Of(&p.config).Replaced; replaced && tell != nil {
+		tell()
+	}
+	return true
+}
+
+// jittered returns between half of d and d, so that many clients do not act at once.
+func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// sleep returns false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

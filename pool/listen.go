@@ -17,6 +17,8 @@ const (
 	pingEvery = 5 * time.Second
 	// forbiddenPause is the pause after a failure that only a change of configuration can fix.
 	forbiddenPause = time.Minute
+	// stableSubscription is how long a subscription must have lasted for the backoff to start over.
+	stableSubscription = 500 * time.Millisecond
 )
 
 // Listen subscribes to the channel on which the node's scripts call this process, over a connection of its own, until
@@ -38,9 +40,9 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 	logged := false
 	for pause := minPause; p.ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := p.config.Clock.Elapsed()
-		err := p.dialError(p.ctx, p.receive(subscribed, received))
+		err := p.dialer.dialError(p.ctx, p.receive(subscribed, received))
 		subscribed("", err)
-		if p.config.Clock.Elapsed()-began > maxPause {
+		if p.config.Clock.Elapsed()-began > stableSubscription {
 			pause = minPause // it worked for a while
 		}
 		if Permanent(err) {
@@ -64,7 +66,7 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	p.mu.Lock()
 	p.endSubscription = cancel
 	p.mu.Unlock()
-	l, err := p.persist(ctx, p.dialLink, nil, func(err error) { subscribed("", err) })
+	l, err := p.connectWithRetries(ctx, p.dialer.dialLink, nil, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

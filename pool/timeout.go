@@ -2,12 +2,17 @@ package pool
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
+
+// This file times calls out. Each pool has one timer, the watchdog, which runs handleTimeouts at
+// the earliest deadline. A timeout alone does not end the connection; see replace.go.
 
 // timing is what the pool needs to time a call out. The receiver waits for a node timeout from when
 // the call began. The node is judged from when the call was sent, so time that the call spent
@@ -64,9 +69,9 @@ func (p *Pool) mayFollowLocked(c *Call) bool {
 // mayWaitLocked reports whether an unsent call stays queued beyond its timeout, because the proof that
 // it needs is only slow. A retry would need a newer proof, and so might never get one in time.
 func (p *Pool) mayWaitLocked(c *Call) bool {
-	to, patient := c.To.(guide.Patient)
+	to, canWait := c.To.(guide.Patient)
 	switch {
-	case !patient, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
+	case !canWait, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
 		return false
 	case p.link != nil:
 		hasItsProof := c.expired && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
@@ -77,9 +82,9 @@ func (p *Pool) mayWaitLocked(c *Call) bool {
 	return c.Script.Effect == scripts.Prolongs && errors.Is(p.cause, ErrTimeout) && cluster == nil && !p.member
 }
 
-// takeImpatientLocked removes and returns the unsent calls that are due by a time and may not wait.
+// takeTimedOutLocked removes and returns the unsent calls that are due by a time and may not wait.
 // The receivers of the others are told once of the delay, and those calls are due again later.
-func (p *Pool) takeImpatientLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
+func (p *Pool) takeTimedOutLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
 	return p.waiting.takeIf(func(c *Call) bool {
 		if c.deadline > due || !p.mayWaitLocked(c) {
 			return c.deadline <= due
@@ -113,12 +118,12 @@ func (p *Pool) watchLocked(deadline time.Duration) bool {
 func (p *Pool) armLocked(now, due time.Duration) {
 	p.due = due
 	p.wg.Add(1)
-	p.watchdog = time.AfterFunc(due-now, p.checkDue)
+	p.watchdog = time.AfterFunc(due-now, p.handleTimeouts)
 }
 
-// checkDue runs when a call may be overdue. It lets the reader have its turn first, and then judges as
-// of when it fired.
-func (p *Pool) checkDue() {
+// handleTimeouts runs when the watchdog fires. It first yields to the reader, and then times out
+// the calls that were overdue when the watchdog fired.
+func (p *Pool) handleTimeouts() {
 	defer p.wg.Done()
 	fired := p.config.Clock.Elapsed()
 	p.yield()
@@ -127,7 +132,7 @@ func (p *Pool) checkDue() {
 	excuse := fired-p.due > p.config.Timeout/2 && !p.graceUsed
 	p.due, p.graceUsed = 0, false
 	var results deliveries
-	earliest := now + checkPause
+	earliest := now + minWatchdogInterval
 	switch next := p.nextDueLocked(); {
 	case next == 0 || next > fired: // no call is overdue
 		earliest = now
@@ -135,7 +140,7 @@ func (p *Pool) checkDue() {
 		// This process is late: it was stopped, for instance. The replies may have come, and wait to be read.
 		p.graceUsed, earliest = true, now+p.config.Timeout/2
 	case p.link == nil: // the goroutine that connects goes on trying
-		results = p.suspectLocked(p.unlessStarved(p.connectTimeout()))
+		results = p.suspectLocked(p.unlessStarved(p.dialer.connectTimeout()))
 	default:
 		results = p.overdueLocked(fired)
 	}
@@ -146,8 +151,8 @@ func (p *Pool) checkDue() {
 	results.run()
 }
 
-// checkPause keeps the watchdog from firing for every single call.
-const checkPause = time.Millisecond
+// minWatchdogInterval keeps the watchdog from firing for every single call.
+const minWatchdogInterval = time.Millisecond
 
 // nextDueLocked returns the earliest deadline of a call that is not late yet; 0 if there is none.
 func (p *Pool) nextDueLocked() (next time.Duration) {
@@ -163,7 +168,7 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
-	l, due, cause := p.link, p.takeImpatientLocked(&results, now, p.heldBackLocked), ErrOverloaded
+	l, due, cause := p.link, p.takeTimedOutLocked(&results, now, p.heldBackLocked), ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])
 	}
@@ -184,7 +189,7 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		l.late++
 	}
 	if l.late > 0 {
-		cause = p.blame(l.endpoint, ErrTimeout)
+		cause = p.withEndpoint(l.endpoint, ErrTimeout)
 		if p.state == Up {
 			p.setHealthLocked(cause)
 			p.window.shrink(now, p.flight.len())
@@ -203,3 +208,69 @@ func (p *Pool) lateReplyLocked(l *link) {
 		p.setHealthLocked(nil)
 	}
 }
+
+// heldBackLocked returns why a call has timed out before it could be sent on the link in use.
+func (p *Pool) heldBackLocked(c *Call) error {
+	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
+	case permit == follow.Leaving:
+		return p.unlessStarved(p.dialer.connectTimeout())
+	case permit != follow.Unproven:
+		return ErrOverloaded
+	case f.Failure() != nil && (isReply(f.Failure()) || !p.starved()):
+		return unverified(f.Failure())
+	case p.elects(p.link):
+		return unverified(p.unlessStarved(errElectionTimeout))
+	case f.AwaitsWitnesses():
+		return unverified(p.unlessStarved(errLocateTimeout))
+	}
+	return unverified(p.unlessStarved(p.dialer.connectTimeout()))
+}
+
+// In a busy process, a timer fires before the goroutines that the network has woken get their turn.
+// So whoever is about to report a timeout yields first, and learns how long a turn takes.
+
+// minLag is what a goroutine of any process may have to wait now and then.
+const minLag = 100 * time.Millisecond
+
+// yield lets the goroutines run that are ready.
+func (p *Pool) yield() {
+	began := p.config.Clock.Elapsed()
+	runtime.Gosched()
+	p.lag.Store(max(int64(p.config.Clock.Elapsed()-began), p.lag.Load()/2)) // One lucky turn says little.
+}
+
+// starved reports whether recent yields took so long that a timeout says little about the node.
+func (p *Pool) starved() bool { return time.Duration(p.lag.Load()) > max(p.config.Timeout/2, minLag) }
+
+// awaitCompany lets other goroutines run, so that their calls share a system call. A starved process
+// cannot afford that wait.
+func (p *Pool) awaitCompany() {
+	if !p.starved() {
+		runtime.Gosched()
+	}
+}
+
+// withoutLag returns how much of a round trip is the node's, rather than the reader's wait for a processor.
+func (p *Pool) withoutLag(took time.Duration) time.Duration {
+	if p.starved() {
+		return max(took-time.Duration(p.lag.Load()), 0)
+	}
+	return took
+}
+
+// unlessStarved returns a timeout, or the reason for it if that is in this process.
+func (p *Pool) unlessStarved(timeout error) error {
+	if p.starved() {
+		return starvedError{time.Duration(p.lag.Load())}
+	}
+	return timeout
+}
+
+// starvedError is [ErrTimeout] in a process that lacks CPU.
+type starvedError struct{ lag time.Duration }
+
+func (e starvedError) Error() string {
+	return fmt.Sprintf("this process is short of CPU: its goroutines wait %v for a processor", e.lag.Round(minLag))
+}
+
+func (starvedError) Unwrap() error { return ErrTimeout }

@@ -1,0 +1,183 @@
+package pool
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// The failover guard has two halves. On the server, a script refuses grants for a pause after locks
+// may have been forgotten. In the client, package follow keeps grants and renewals from an old master.
+// The pause outlasts every lock that an old master can have granted or renewed.
+
+// addressLag is for how long an address may still lead some clients to the old master after it has
+// led one to the new master. Users add a longer lag to the guard.
+const addressLag = 2 * time.Second
+
+// PausedError is the cause when the failover guard keeps a server from granting locks. It is also
+// [ErrRestarted], since both guards keep a node that may have forgotten locks from voting.
+type PausedError struct {
+	Left time.Duration // until the server grants locks again
+}
+
+func (e *PausedError) Error() string {
+	return fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart or its first use", refusal.RoundUp(e.Left))
+}
+
+// Is reports whether target is [ErrRestarted].
+func (e *PausedError) Is(target error) bool { return target == ErrRestarted }
+
+// unverifiedError is the cause when a guard has kept a call from a server that may have been replaced.
+type unverifiedError struct{ cause error }
+
+// unverified is transient whatever its cause, because the open connection may still work.
+func unverified(cause error) error { return refusal.Transient(unverifiedError{cause}) }
+
+func (e unverifiedError) Error() string {
+	return "the guard could not verify the server: " + e.cause.Error()
+}
+
+// Unwrap includes [ErrTimeout], since the call has waited for its whole node timeout.
+func (e unverifiedError) Unwrap() []error { return []error{e.cause, ErrTimeout} }
+
+// errNoGuard is permanent.
+var errNoGuard = errors.New("the failover guard cannot work")
+
+func (s *settings) guard() scripts.Guard {
+	pause := s.config.FailoverGuard + follow.ProofLasts + addressLag
+	// An old master misses the renewals on the new one. It must keep the key for as long as a rival can
+	// have a proof of it; see verifyLateGrantLocked. The timeout is for rivals of earlier releases,
+	// which accept a grant for that much longer.
+	linger := addressLag + follow.ProofLasts + s.config.Timeout
+	// The server's clock may be faster than that of a lock's holder.
+	return scripts.Guard{KeyPrefix: s.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
+}
+
+// inTerm adds to a call the term in which Sentinels or cluster members have named the server of l.
+// A standalone server has no term.
+func (s *settings) inTerm(c *scripts.Call, l *link, epoch uint64) *scripts.Call {
+	switch {
+	case s.config.FailoverGuard == 0:
+	case l.cluster:
+		return s.guard().InTerm(c, scripts.Term{Epoch: epoch, RunID: l.identity.RunID})
+	case l.destination.Judge != nil:
+		return s.guard().InTerm(c, scripts.Term{Epoch: epoch})
+	}
+	return c
+}
+
+// elects reports whether the members of a cluster must name the server of l before it gets locks.
+func (s *settings) elects(l *link) bool { return l.cluster && s.config.FailoverGuard > 0 }
+
+// pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the
+// guard's keys may have caused.
+func (p *Pool) pausedLocked(c *Call, kind refusal.Kind, err error) error {
+	if p.config.FailoverGuard == 0 {
+		return err
+	}
+	if kind == refusal.CrossSlot {
+		return fmt.Errorf("%w on a sharded server: %w", errNoGuard, err)
+	}
+	if kind == refusal.Forbidden && c.Script.SetsKeys() { // Redis does not say which key it means.
+		return fmt.Errorf("%w (the failover guard also needs the keys %q)", err, p.guard().Keys())
+	}
+	if left, paused := scripts.ParsePaused(refusal.Text(err)); paused {
+		return &PausedError{p.notePauseLocked(left)}
+	}
+	return err
+}
+
+// notePauseLocked reports a pause once, and returns what is left of it. The pool does not enforce
+// the pause: only the server knows whether it has begun again.
+func (p *Pool) notePauseLocked(left time.Duration) time.Duration {
+	left = min(left, p.guard().Pause)
+	if left == 0 {
+		return 0
+	}
+	end := p.config.Clock.Elapsed() + left
+	if p.pauseEnd == 0 || end > p.pauseEnd+follow.ProofLasts { // less than that is the jitter of replies
+		p.reportLocked(Change{Kind: Quarantined, For: left, Err: &PausedError{left}})
+	}
+	p.pauseEnd = end
+	return left
+}
+
+// An old master misses the renewals on the new one, so its copy of a held lock expires. Keys linger
+// for long enough that this cannot happen while any client still has a proof of that server. But a
+// stalled server may execute an acquisition much later, and the node timeout that bounds the delay is
+// the rival's own. So a grant that arrives after the proof has ended counts only when a new proof has
+// come, and the server shows no pause under it.
+
+var errMasterChanged = errors.New("the master may have changed meanwhile")
+
+// verifyLateGrantLocked reports whether the grant for c has come too late to count by itself. Then
+// it queues the call that decides, whose receiver delivers the result of c.
+func (p *Pool) verifyLateGrantLocked(c *Call, grant Result) bool {
+	if p.config.FailoverGuard == 0 {
+		return false
+	}
+	now := p.config.Clock.Elapsed()
+	proven := now <= p.follower.ProvenUntil() && c.epoch == p.follower.Epoch()
+	if proven || !c.To.Wanted() { // An attempt that has ended counts no grant.
+		return false
+	}
+	grant.Stale = c.stale
+	verify := Call{Script: p.guard().Verify(), To: lateGrant{c.To, grant}, Node: c.Node, Began: now}
+	if waiter, ok := c.To.(guide.Patient); ok {
+		verify.To = struct {
+			Receiver
+			guide.Patient
+		}{verify.To, waiter}
+	}
+	p.handleLocked(p.link, follow.Event{Kind: follow.Used, Call: verify.follow()})
+	p.requeueLocked(verify)
+	return true
+}
+
+// lateGrant is the receiver of a [scripts.Guard.Verify]. It passes a grant on if that succeeds.
+type lateGrant struct {
+	to    Receiver
+	grant Result
+}
+
+func (g lateGrant) Wanted() bool { return g.to.Wanted() }
+
+func (g lateGrant) Deliver(node int, verification Result) {
+	err := verification.Err
+	if err == nil {
+		var state scripts.GuardState
+		if state, err = scripts.ParseGuard(verification.Reply); state.Left > 0 {
+			err = errMasterChanged
+		}
+	}
+	result := g.grant
+	if err != nil {
+		// The cause is not wrapped. A redirect or a pause would suggest that no key has been set.
+		result.Reply, result.Err = nil, errors.New("the lock was granted too late to count: "+err.Error())
+	}
+	g.to.Deliver(node, result)
+}
+
+// identifyLocked stores the identity of the node, and puts it in quarantine if it may have lost locks.
+func (p *Pool) identifyLocked(l *link) {
+	last, id := p.identity, l.identity // under the guard, a node without an identity is not used
+	p.identity = id
+	if p.config.RestartGuard == 0 || id.RunID == last.RunID && id.Server != 0 {
+		return // the same server process has forgotten nothing
+	}
+	// The uptime is the difference of two times in whole seconds, so the real one may be almost a second less.
+	up := max(0, id.Uptime-time.Second)
+	if p.connects > 1 || l.seamless {
+		up = 0 // another server may have granted locks under this address until now
+	}
+	quarantine := p.config.RestartGuard + p.config.RestartGuard/4 // our clock may be faster than that of a lock's holder
+	if end := l.since - up + quarantine; up < quarantine && end > p.quarantineEnd {
+		p.quarantineEnd = end
+		p.reportLocked(Change{Kind: Quarantined, For: end - l.since})
+	}
+}
