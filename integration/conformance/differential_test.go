@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -103,17 +105,37 @@ func (s trial) agree(theirs, ours outcome) bool {
 	return true
 }
 
-// Replay a trial with -seed SEED -trials 1.
+// compare plays a trial on both libraries, and reports whether they differ only as listed.
+func (s trial) compare(t *testing.T) bool {
+	t.Helper()
+	theirs, ours := s.play(t, false), s.play(t, true)
+	require.NotEqual(t, noLock, theirs.Kinds, "%+v: %v", s, theirs.Err)
+	explained := s.agree(theirs, ours)
+	for _, explain := range explains {
+		explained = explained || ours.Kinds != noLock && explain(s, theirs, ours)
+	}
+	return assert.True(t, explained, "%+v\nredsync: %+v\nadapter: %+v", s, theirs, ours)
+}
+
 func TestTheAdapterDiffersFromRedsyncOnlyAsListed(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*trials; seed++ {
-		s := newTrial(seed)
-		theirs, ours := s.play(t, false), s.play(t, true)
-		require.NotEqual(t, noLock, theirs.Kinds, "seed %d: %v", seed, theirs.Err)
-		explained := s.agree(theirs, ours)
-		for _, explain := range explains {
-			explained = explained || ours.Kinds != noLock && explain(s, theirs, ours)
+		if !newTrial(seed).compare(t) {
+			t.Logf("replay it with -seed %d -trials 1", seed)
 		}
-		assert.True(t, explained, "seed %d: %+v\nredsync: %+v\nadapter: %+v", seed, s, theirs, ours)
+	}
+}
+
+// Seeds rarely draw these.
+func TestTheAdapterAgreesWithRedsyncInRareTrials(t *testing.T) {
+	for name, s := range map[string]trial{
+		"the deciding vote is slow": {Nodes: 3, Warm: true, Call: "TryLock", Keys: "rival", On: 1, Fault: "stall", Faulty: 1},
+		"a hung node is no holder":  {Nodes: 1, Warm: true, Call: "TryLock", Expiry: time.Second, Fault: "hang", Faulty: 1},
+		"a dead node fails at once": {Nodes: 1, Warm: true, Call: "Lock", Trip: 600 * ms, Fault: "stop", Faulty: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s.Client, s.Trip = "go-redis", cmp.Or(s.Trip, ms)
+			s.compare(t)
+		})
 	}
 }
 
