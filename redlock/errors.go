@@ -46,6 +46,30 @@ type NodeError struct {
 
 func (e *NodeError) Unwrap() error { return e.Err }
 
+// NodeVote is the former name of the elements of an event's Votes.
+//
+// Deprecated: Use [NodeError]. The field Node is now Addr.
+type NodeVote = NodeError //nolint:errname // Existing programs use this name.
+
+// Vote is a node's part in an operation.
+type Vote uint8
+
+// The votes.
+const (
+	VotePending Vote = iota // no reply yet when the outcome was certain
+	VoteGranted             // it did what it was asked to
+	VoteRefused             // others hold the key, or it is gone
+	VoteFailed              // it could not, or was not sent the command
+	VoteUnknown             // it may have done it, but there was no reply
+)
+
+func (v Vote) String() string {
+	return [...]string{"pending", "granted", "refused", "failed", "unknown"}[min(v, VoteUnknown)]
+}
+
+// MarshalText encodes the vote as its name.
+func (v Vote) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+
 // QuorumError says why an operation on a quorum of nodes failed. It unwraps to one of the outcomes above, to every
 // node's cause, and, if the caller's context ended the operation, to that context's error and cause.
 type QuorumError struct {

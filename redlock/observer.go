@@ -103,25 +103,6 @@ type NodeChanged struct {
 	pool.Change
 }
 
-// Vote is a node's part in an operation.
-type Vote uint8
-
-// The votes.
-const (
-	VotePending Vote = iota // no reply yet when the outcome was certain
-	VoteGranted             // it did what it was asked to
-	VoteRefused             // others hold the key, or it is gone
-	VoteFailed              // it could not, or was not sent the command
-	VoteUnknown             // it may have done it, but there was no reply
-)
-
-func (v Vote) String() string {
-	return [...]string{"pending", "granted", "refused", "failed", "unknown"}[min(v, VoteUnknown)]
-}
-
-// MarshalText encodes the vote as its name.
-func (v Vote) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
-
 // notify calls the observers.
 func (l *Locker) notify(ctx context.Context, e Event) {
 	if !l.reports.Enter() {
@@ -158,8 +139,3 @@ type Released = ReleaseDone
 //
 // Deprecated: Use [CleanedUp]. The field Undone is now Deleted.
 type Reclaimed = CleanedUp
-
-// NodeVote is the former name of the elements of an event's Votes.
-//
-// Deprecated: Use [NodeError]. The field Node is now Addr.
-type NodeVote = NodeError //nolint:errname // Existing programs use this name.
