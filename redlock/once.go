@@ -21,7 +21,7 @@ import (
 // A caller that can neither get the lock nor see it returns false and an error, usually ErrNoQuorum.
 // So an outage never looks like a skip.
 //
-// Choose a window that is longer than the starts of the replicas differ, and at least a second. The
+// Choose a window that is longer than the spread of the replicas' start times, and at least a second. The
 // lock is kept for the window plus the wait, and for one wait after fn has returned: the next run
 // must be due later than that. If the lock shows that its run began about a window earlier, the skip is
 // logged as a warning ([WithLogger]).
@@ -141,7 +141,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 }
 
 // hadFirstNode reports whether an attempt was granted the first node that has voted, in the order in
-// which all clients choose the node of a queue.
+// which clients choose the node of a queue.
 func (c *jobCall) hadFirstNode(m *miss) bool {
 	votes := refusedEvent(m).Refusal
 	return votes.Granted.Has(c.locker.queues.FirstNode(c.keys[0], ^(votes.Granted | votes.Refused)))
@@ -234,7 +234,7 @@ type sighting struct {
 }
 
 // look reads a key on all nodes. It tells what an attempt cannot: whether the refusals come from one
-// holder, and whether a node has the key that a guard keeps from voting. It returns early
+// holder, and whether a node that a guard keeps from voting has the key. It returns early
 // if enough is not nil and says so.
 func (l *Locker) look(ctx context.Context, key string, enough func(job.Look) bool) *sighting {
 	type reply struct {

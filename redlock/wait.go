@@ -51,7 +51,7 @@ type wait struct {
 	single bool  // the caller makes one attempt, and joins no queue
 	last   *miss // why it does not have the lock, or nil if that is not known yet
 
-	// local is the local queue whose head the caller is, or else alone.
+	// local is the local queue that the caller heads. Otherwise it points to the field alone.
 	local  *localQueue
 	isHead bool
 	alone  localQueue
@@ -66,7 +66,8 @@ func (w *wait) run(ctx context.Context) (*Lock, *miss) {
 	for {
 		k, m := w.unlessRepeat(w.attemptUntilDone(ctx))
 		// With WithWaitForGuard, a wait that a pause has used up starts again after it. A caller
-		// that has seen the lock taken does not wait again, because that holder has run the job.
+		// that has seen the lock taken does not wait again: if the lock guards a scheduled job, that
+		// holder has run it.
 		if k != nil || !w.config.WaitForGuard || m.Pause == 0 || w.sawTaken || ctx.Err() != nil {
 			return k, m
 		}
@@ -200,8 +201,9 @@ func outageRetryDelay(c *config.Lock) (shortest, longest time.Duration) {
 	return min(c.MinDelay, DefaultMinRetryDelay), min(c.MaxDelay, DefaultMaxRetryDelay)
 }
 
-// tolerance returns for how much longer the caller puts up with an outage. One that callers ahead of
-// it have met counts from when it came, or they would spend their tolerance one after another.
+// tolerance returns for how much longer the caller puts up with an outage. That counts from the start
+// of the outage or from the caller's arrival, whichever is later, so queued callers use up their
+// tolerance together.
 func (w *wait) tolerance() time.Duration {
 	return w.config.OutageTolerance - (w.locker.now() - max(w.local.outage, w.asked))
 }
@@ -315,7 +317,8 @@ func (t *target) role() waiting.Role {
 	return waiting.Writer
 }
 
-// probeEvery is how often a Locker retries during an outage, however many callers wait.
+// probeEvery is how often a Locker retries during an outage until an attempt reaches a quorum,
+// however many callers wait.
 const probeEvery = time.Millisecond
 
 // pacer spaces out the retries of callers that have found no quorum. It admits one every

@@ -119,7 +119,7 @@ func (q *localQueues) minSleep() time.Duration {
 
 // join waits until the caller is the head of the local queue. It returns false if ctx
 // ended, stop was closed or the caller was admitted first; otherwise the caller must leave.
-func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct{}) (l *localQueue, first bool) {
+func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct{}) (l *localQueue, isHead bool) {
 	q.mu.Lock()
 	l = q.byKey[key]
 	if l == nil {

@@ -24,7 +24,7 @@ const maxPermitTries = 4
 // of a lock would make an attempt without a turn, this one surveys the permits, and offers the free
 // ones to the whole queue.
 type permitWait struct {
-	wait      // its target has the caller's options, and the name of the last permit
+	wait      // its target has the caller's options, and the name of the highest permit
 	semaphore *queue.Semaphore
 
 	queued   bool          // the caller is the head, and has waited at the nodes

@@ -85,12 +85,12 @@ type Call struct {
 	// Of the last look.
 	lookedAt  time.Duration // when it ended
 	roundTrip time.Duration
-	sawOthers bool // it has shown their keys, or has followed a refusal
+	sawOthers bool // it showed others' keys, or followed a refusal
 	splits    int  // refusals in a row after which no holder was seen
 
 	// These are for the rule "doubt".
 	clearAt  time.Duration // when the last look began that has ruled out its own tokens
-	blindEnd time.Duration // the end of the last whole wait without such a look
+	blindEnd time.Duration // when the latest gap of a whole wait between such looks ended
 	rival    rival
 }
 

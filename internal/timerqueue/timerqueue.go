@@ -12,9 +12,9 @@ import (
 )
 
 // A Queue calls Do for each item at its due time, earliest first, on one goroutine. A process that
-// lacks the CPU for all of them then lets the rest wait, which costs nothing. With a runtime timer for
-// each lock, thousands of goroutines would crowd out those that read the replies. All renewals would
-// time out, and their retries would take even more CPU.
+// lacks the CPU for all of them then lets the rest wait, which costs nothing. For example, with a runtime
+// timer for each lock, thousands of goroutines would crowd out those that read the replies. All renewals
+// would time out, and their retries would take even more CPU.
 type Queue[T any] struct {
 	Clock clock.Clock
 	Do    func(T) // gets each item that is due, whose timer is then no longer set
