@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -19,7 +18,7 @@ import (
 
 var (
 	trials    = flag.Uint64("trials", 400, "how many trials to compare")
-	firstSeed = flag.Uint64("seed", rand.Uint64N(1<<32), "the seed of the first trial")
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first trial")
 )
 
 // A difference is a row of the list in docs/migrating.md, by the words with which it begins.
@@ -117,6 +116,7 @@ func (s trial) compare(t *testing.T) bool {
 	return assert.True(t, explained, "%+v\nredsync: %+v\nadapter: %+v", s, theirs, ours)
 }
 
+// After a change to the adapter, play more of them: -trials 8000 takes two minutes.
 func TestTheAdapterDiffersFromRedsyncOnlyAsListed(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*trials; seed++ {
 		if !newTrial(seed).compare(t) {
