@@ -55,7 +55,7 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss)
 // drawToken returns the token of an attempt: a new one, or what an adapter wants.
 func (l *Locker) drawToken(t *target) (string, error) {
 	if t.config.Compat.DrawToken == nil {
-		return token.New(t.config.Owner), nil
+		return token.New(t.config.Owner, l.set.Lists.Mark()), nil
 	}
 	chosen, err := t.config.Compat.DrawToken()
 	if err != nil {
@@ -77,11 +77,22 @@ func checkToken(chosen string) error {
 // settleAttemptLocked returns the attempt's done channel if the lease has decided it.
 func (k *Lock) settleAttemptLocked() chan struct{} {
 	a := k.attempt
-	if a.settled || k.lease.Phase < lease.Held {
+	if a.settled || k.lease.Phase < lease.Held || k.lease.Phase == lease.Ended && a.awaitsOtherListLocked() {
 		return nil
 	}
 	a.settled = true
 	return a.done
+}
+
+// awaitsOtherListLocked reports whether one list has refused an attempt, and the other may still turn
+// out to be unavailable. During such an outage, the keys of other failed attempts would look like holders.
+func (r *request) awaitsOtherListLocked() bool {
+	lists := r.lock.lease.Lists
+	if !lists.Moving() {
+		return false
+	}
+	a, b := r.tallyOfLocked(lists.Current), r.tallyOfLocked(lists.Previous)
+	return a.Heard() != b.Heard() && !a.Unavailable() && !b.Unavailable()
 }
 
 // ask sends the first command of a lock. It returns when the outcome is certain, or when it

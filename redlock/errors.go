@@ -95,7 +95,8 @@ type QuorumError struct {
 	Waited time.Duration
 
 	// The votes. Failed counts the nodes that failed and those whose outcome is
-	// unknown; the rest had not answered when the outcome was certain.
+	// unknown; the rest had not answered when the outcome was certain. With [WithPrevious],
+	// these five fields are about the one of the two lists that was further from a majority.
 	Quorum, Granted, Refused, Failed int
 	Nodes                            []NodeError // one for each node, perhaps from the attempt of another caller; may be empty
 

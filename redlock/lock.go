@@ -79,7 +79,7 @@ func (l *Locker) newLock(t *target, token string) *Lock {
 		locker: l,
 		token:  secret.New(token),
 		lease: lease.Lease{
-			Size: len(l.nodes), TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor),
+			Lists: l.set.Lists, TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor),
 			NoRefill: t.config.Compat.NoRefill, Shared: t.config.Shared,
 		},
 	}

@@ -20,8 +20,8 @@ type Observer interface {
 	Observe(context.Context, Event)
 }
 
-// Event is one of [Attempted], [AcquireDone], [RenewDone], [Lost], [ReleaseDone], [CleanedUp] and
-// [NodeChanged]. They share slices with the Locker: do not change them. None of them contains a token.
+// Event is one of [Attempted], [AcquireDone], [RenewDone], [Lost], [ReleaseDone], [CleanedUp], [NodeChanged]
+// and [NodesDiffer]. They share slices with the Locker: do not change them. None of them contains a token.
 type Event any
 
 // Attempted is one attempt to acquire, at its end.
@@ -101,6 +101,15 @@ type CleanedUp struct {
 type NodeChanged struct {
 	Node string // its address
 	pool.Change
+}
+
+// NodesDiffer says that a node has refused a lock because of a holder whose list of nodes has another
+// length. The two clients do not exclude each other: see [WithPrevious]. There is one for each refusal,
+// also if the other nodes have granted the lock.
+type NodesDiffer struct {
+	Names        []string // of the lock, sorted
+	Owner        string   // the label of that holder
+	Ours, Theirs int      // the lengths of the lists
 }
 
 // notify calls the observers.

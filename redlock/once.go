@@ -12,6 +12,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/job"
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -143,8 +144,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 // hadFirstNode reports whether an attempt was granted the first node that has voted, in the order in
 // which clients choose the node of a queue.
 func (c *jobCall) hadFirstNode(m *miss) bool {
-	votes := refusedEvent(m).Refusal
-	return votes.Granted.Has(c.locker.queues.FirstNode(c.keys[0], ^(votes.Granted | votes.Refused)))
+	return m.granted.Has(c.locker.queues.FirstNode(c.keys[0], ^(m.granted | m.refused)))
 }
 
 // sleep waits until some time. A caller that has found no quorum also waits for the pacer.
@@ -158,12 +158,13 @@ func (c *jobCall) sleep(ctx context.Context, until time.Duration) {
 }
 
 // doubt returns when the first failed attempt began whose keys may have been on a quorum, or may get
-// there. It returns 0 if there is none. Replies that came after the attempt count, too.
+// there. It returns 0 if there is none. Replies that came after the attempt count, too. During a move,
+// a majority of one list is enough to make the callers skip that have no other.
 func (c *jobCall) doubt() time.Duration {
 	c.inDoubt = slices.DeleteFunc(c.inDoubt, func(k *Lock) bool {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		return k.lease.Size-k.attempt.spared.Len() < lease.Quorum(k.lease.Size)
+		return !k.lease.Lists.Either(^k.attempt.spared)
 	})
 	if len(c.inDoubt) == 0 {
 		return 0
@@ -241,7 +242,7 @@ func (l *Locker) look(ctx context.Context, key string, enough func(job.Look) boo
 		node int
 		pool.Result
 	}
-	seen := &sighting{Look: job.Look{Began: l.now(), Keys: make([]job.Key, len(l.nodes))}}
+	seen := &sighting{Look: job.Look{Began: l.now(), Lists: l.set.Lists, Keys: make([]job.Key, len(l.nodes))}}
 	replies := make(chan reply, len(l.nodes))
 	deliver := pool.ReceiverFunc(func(node int, r pool.Result) { replies <- reply{node, r} })
 	rest := time.Duration(0) // how long to wait for the other nodes, once a quorum has replied
@@ -251,7 +252,7 @@ func (l *Locker) look(ctx context.Context, key string, enough func(job.Look) boo
 	}
 
 	var overdue <-chan time.Time
-	for pending, replied := len(l.nodes), 0; pending > 0; pending-- {
+	for pending, replied := len(l.nodes), lease.Set(0); pending > 0; pending-- {
 		select {
 		case r := <-replies:
 			found, err := scripts.ParseInspect(r.Reply)
@@ -262,7 +263,7 @@ func (l *Locker) look(ctx context.Context, key string, enough func(job.Look) boo
 			if enough != nil && enough(seen.Look) {
 				return seen
 			}
-			if replied++; replied == lease.Quorum(len(l.nodes)) {
+			if replied |= 1 << r.node; overdue == nil && l.set.Lists.Quorum(replied) {
 				overdue = time.After(rest)
 			}
 		case <-overdue:
@@ -285,5 +286,5 @@ func keyOf(found scripts.Inspected) job.Key {
 	case scripts.IsShared(found.Value):
 		return job.Key{Kind: job.Readers, Token: found.Value}
 	}
-	return job.Key{Kind: job.Token, Token: found.Value}
+	return job.Key{Kind: job.Token, Token: found.Value, Mark: token.MarkOf(found.Value)}
 }

@@ -107,45 +107,6 @@ func TestWorkStopsWhenAFailoverForgetsItsLock(t *testing.T) {
 	})
 }
 
-// lockBoth is in docs/operations.md.
-func lockBoth(ctx context.Context, old, grown *redlock.Locker, name string,
-	work func(context.Context, *redlock.Lock) error, opts ...redlock.LockOption,
-) error {
-	var second error
-	err := old.Do(ctx, name, func(ctx context.Context, _ *redlock.Lock) error {
-		second = grown.Do(ctx, name, work, opts...) // its context ends if either lock is lost
-		return second
-	}, opts...)
-	if errors.Is(second, redlock.ErrTaken) { // the first Do takes it for a failure of the work
-		return second
-	}
-	return err
-}
-
-func TestAProcessThatLocksBothListsExcludesThoseThatLockOne(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		one, five := newCluster(t, 1), newCluster(t, 5)
-		old, grown := newLocker(t, one), newLocker(t, five)
-		err := lockBoth(t.Context(), old, grown, job, func(ctx context.Context, _ *redlock.Lock) error {
-			for _, c := range []*redlocktest.Cluster{one, five} {
-				_, err := newLocker(t, c).TryAcquire(ctx, job)
-				require.ErrorIs(t, err, redlock.ErrTaken)
-			}
-			one.Node(0).Delete(job)
-			<-ctx.Done()
-			require.ErrorIs(t, context.Cause(ctx), redlock.ErrLost)
-			return nil
-		})
-		require.ErrorIs(t, err, redlock.ErrLost)
-
-		for _, c := range []*redlocktest.Cluster{one, five} {
-			k := acquired(t, newLocker(t, c), job)
-			requireOutcome(t, lockBoth(t.Context(), old, grown, job, nil, redlock.WithMaxWait(time.Second)), redlock.ErrTaken)
-			require.NoError(t, k.Release(t.Context()))
-		}
-	})
-}
-
 // quorums is in docs/operations.md.
 type quorums struct{ lockers []*redlock.Locker }
 

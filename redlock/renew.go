@@ -87,13 +87,13 @@ func (k *Lock) renewIfDueLocked(now time.Duration) {
 // could not overtake these replies, and would only delay the renewals of other locks. The reply to
 // a check does not count: it renews nothing, so it is no reason to put a retry off.
 func (k *Lock) awaitsRepliesLocked() bool {
-	idle := 0
+	var idle lease.Set
 	for node := range k.locker.nodes {
 		if owed := k.underWay[node]; owed == 0 || owed == 1 && k.check.owing.Has(node) {
-			idle++
+			idle |= 1 << node
 		}
 	}
-	return idle < lease.Quorum(k.lease.Size)
+	return !k.lease.Lists.Quorum(idle)
 }
 
 // drawIntervalLocked sets the interval to a third of the TTL, with jitter, so that locks that were
@@ -156,7 +156,7 @@ func (k *Lock) settleRenewalLocked(now time.Duration) chan struct{} {
 // no quorum is known to keep the keys any more. A renewal or a check finds that out, or a late reply.
 func (r *request) lossLocked() error {
 	kind := LossDeleted
-	for i := range r.lock.lease.Size {
+	for i := range r.lock.locker.nodes {
 		if r.votes.get(i).err == errOther { //nolint:errorlint // it is one of ours
 			kind = LossStolen
 		}
@@ -245,5 +245,5 @@ func (k *Lock) canSpreadLocked(ready lease.Set) bool {
 		return false
 	}
 	lacking := k.spread.lacking
-	return ready&lacking != 0 && ready&^lacking != 0 && ready.Len() >= lease.Quorum(k.lease.Size)
+	return ready&lacking != 0 && ready&^lacking != 0 && k.lease.Lists.Quorum(ready)
 }

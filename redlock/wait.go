@@ -370,12 +370,13 @@ func (l *Locker) hangs(ctx context.Context, key string, silence time.Duration) b
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return false
 	}
-	usual := make([]time.Duration, len(l.nodes))
-	for node := range usual {
-		usual[node] = l.healthyReplyTime(node, key)
+	var overdue lease.Set
+	for node := range l.nodes {
+		if silence > l.healthyReplyTime(node, key)+replyJitter {
+			overdue |= 1 << node
+		}
 	}
-	slices.Sort(usual)
-	return silence > usual[lease.Quorum(len(usual))-1]+replyJitter
+	return l.set.Lists.Quorum(overdue)
 }
 
 // selfWait returns a miss if ctx ends with a lock of this Locker on one of the names. The wait

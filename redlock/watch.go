@@ -41,7 +41,7 @@ func (k *Lock) checkDueLocked() time.Duration { return max(k.lease.Began, k.chec
 
 // busyNodesLocked returns the nodes that owe this lock a reply.
 func (k *Lock) busyNodesLocked() (busy lease.Set) {
-	for node := range k.lease.Size {
+	for node := range k.locker.nodes {
 		if k.underWay[node] > 0 {
 			busy |= 1 << node
 		}
@@ -53,7 +53,7 @@ func (k *Lock) busyNodesLocked() (busy lease.Set) {
 // a check, so checks do not pile up at a slow node. A ready node need not be connected: a cluster's
 // new master is not, until it gets a command.
 func (k *Lock) readyNodesLocked() (ready lease.Set) {
-	for node, route := range k.routes[:k.lease.Size] {
+	for node, route := range k.routes[:len(k.locker.nodes)] {
 		if route.Stat().State != pool.Suspect {
 			ready |= 1 << node
 		}

@@ -23,6 +23,12 @@ type Locker struct {
 	EvenNodes bool                                   // an even number of nodes is allowed
 	Node      pool.Config                            // what the nodes have in common
 
+	// Nodes returns how each node of the list is reached, with the list's guards and key prefix. It
+	// is a function so that no printer can find the passwords.
+	Nodes func() []pool.Config
+	// Previous is the configuration from which the Locker is moving, or nil.
+	Previous *Locker
+
 	errs []error // of options that were refused when they were applied
 }
 

@@ -118,7 +118,18 @@ func (c *Locker) CheckGuards(lock *Lock) error {
 			return Errorf("%s(%v): shorter than the lock's WithTTL(%v); shorten that, %s", guard.option, guard.length, lock.TTL, remedy)
 		}
 	}
+	if c.Previous != nil {
+		return ofPrevious(c.Previous.CheckGuards(lock))
+	}
 	return nil
+}
+
+// ofPrevious says that an error is due to the previous settings.
+func ofPrevious(err error) error {
+	if err == nil {
+		return nil
+	}
+	return Errorf("WithPrevious: %s", errtext.Of(err))
 }
 
 // Key returns the key of a name, or why it cannot have one.
@@ -131,6 +142,10 @@ func (c *Locker) Key(name string) (string, error) {
 		return "", Errorf("name %.20q…: its key is longer than %d bytes", name, scripts.MaxKey)
 	case strings.HasPrefix(key, scripts.Reserved):
 		return "", Errorf("name %q: keys that begin with %q are reserved", name, scripts.Reserved)
+	case c.Previous != nil:
+		if _, err := c.Previous.Key(name); err != nil {
+			return "", ofPrevious(err)
+		}
 	}
 	return key, nil
 }

@@ -25,6 +25,9 @@ type Guide struct {
 	// them before: it has restarted, another has taken over, or it hides its identity. It is called
 	// without the pool's mutex. It must neither block nor call the node.
 	Replaced func()
+	// Target is set if the address is only a name for people. It is equal for two configurations only
+	// if they lead to the same server, such as those of one client that dials by itself.
+	Target string
 }
 
 // Destination is where a connection should lead.

@@ -1,6 +1,10 @@
 package job
 
-import "time"
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
+)
 
 // Settings are the options of a call.
 type Settings struct {
@@ -105,7 +109,7 @@ const (
 // rival is a token that a look has found on a quorum.
 type rival struct {
 	key     Key
-	on      nodes
+	on      lease.Set
 	due     time.Duration // if it is still there then, it is a run
 	trusted bool          // its owner cannot have skipped for a token of ours
 }
@@ -202,7 +206,7 @@ func (c *Call) isRun(now time.Duration, look Look, key Key, doubt time.Duration)
 		c.rival = rival{key: key, on: look.having(key), due: now + c.Wait, trusted: c.blindEnd < doubt+c.Wait}
 	default:
 		c.why = Unconfirmed
-		return c.rival.trusted && look.Began >= c.rival.due && look.isQuorum(c.rival.on&look.having(key))
+		return c.rival.trusted && look.Began >= c.rival.due && look.hasWon(key, c.rival.on&look.having(key))
 	}
 	return false
 }

@@ -30,4 +30,7 @@
 //     nothing to the hold, so a crash does not cost the next run.
 //  7. overlap: A skip for a run that began about a window earlier is probably a mistake: the window
 //     is as long as the job's interval, or the job is.
+//  8. move: While the nodes are being changed, a token is on a quorum if it has the majorities that its
+//     own client needs, which its mark tells. For the rule "doubt", a majority of either list is
+//     enough, because the clients that have only that list would skip for it.
 package job

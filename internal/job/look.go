@@ -1,21 +1,24 @@
 package job
 
 import (
-	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
 )
 
 // A Look is what the nodes have shown of the job's key.
 type Look struct {
 	Began time.Duration
+	Lists lease.Lists
 	Keys  []Key // one for each node
 }
 
 // Key is what one node has shown.
 type Key struct {
 	Kind  KeyKind
-	Token string // set if the node has the key
+	Token string     // set if the node has the key
+	Mark  lease.Mark // of the token
 }
 
 // KeyKind says who can have set a key.
@@ -30,12 +33,13 @@ const (
 	Forever         // a key that never expires, which is no lock
 )
 
-// nodes is a set of nodes, one bit each.
-type nodes uint
+// hasWon reports whether a key on these nodes has the quorum that its own client needs.
+func (l Look) hasWon(key Key, on lease.Set) bool {
+	_, won := l.Lists.Won(key.Mark, on)
+	return won
+}
 
-func (l Look) isQuorum(set nodes) bool { return bits.OnesCount(uint(set)) > len(l.Keys)/2 }
-
-func (l Look) where(which func(Key) bool) (set nodes) {
+func (l Look) where(which func(Key) bool) (set lease.Set) {
 	for i, k := range l.Keys {
 		if which(k) {
 			set |= 1 << i
@@ -44,12 +48,12 @@ func (l Look) where(which func(Key) bool) (set nodes) {
 	return set
 }
 
-func (l Look) having(key Key) nodes { return l.where(func(k Key) bool { return k == key }) }
+func (l Look) having(key Key) lease.Set { return l.where(func(k Key) bool { return k == key }) }
 
 // Holder returns a node with the key that a quorum has, or -1 if there is no such key.
 func (l Look) Holder() int {
 	for i, k := range l.Keys {
-		if k.Kind > Free && l.isQuorum(l.having(k)) {
+		if k.Kind > Free && l.hasWon(k, l.having(k)) {
 			return i
 		}
 	}
@@ -63,20 +67,20 @@ func (l Look) IsDecided(inDoubt bool) bool {
 		return !inDoubt
 	}
 	silent := l.having(Key{})
-	return !slices.ContainsFunc(l.Keys, func(k Key) bool { return k.Kind != Free && l.isQuorum(l.having(k)|silent) })
+	return !slices.ContainsFunc(l.Keys, func(k Key) bool { return k.Kind != Free && l.hasWon(k, l.having(k)|silent) })
 }
 
 // IsFree reports whether a quorum has replied, and no node has a key other than the caller's own.
 // A single key may be what is left of a run that other nodes have forgotten.
 func (l Look) IsFree(own map[string]bool) bool {
-	return l.isQuorum(l.where(func(k Key) bool { return k.Kind != NoReply })) && !l.showsOthers(own)
+	return l.Lists.Quorum(l.where(func(k Key) bool { return k.Kind != NoReply })) && !l.showsOthers(own)
 }
 
 func (l Look) showsOthers(own map[string]bool) bool {
 	return l.where(func(k Key) bool { return k.Kind > Free && !own[k.Token] }) != 0
 }
 
-// rulesOut reports whether none of the tokens can be on a quorum.
+// rulesOut reports whether none of the tokens can be on a quorum, for any client.
 func (l Look) rulesOut(tokens map[string]bool) bool {
-	return !l.isQuorum(l.where(func(k Key) bool { return k.Kind == NoReply || tokens[k.Token] }))
+	return !l.Lists.Either(l.where(func(k Key) bool { return k.Kind == NoReply || tokens[k.Token] }))
 }

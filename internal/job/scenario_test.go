@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/job"
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/testkit/rules"
 )
 
@@ -17,7 +18,8 @@ import (
 // step". The call begins at 0s, with a window of 20 s and a wait of 2 s unless its first line has
 // other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
 // The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
-// no reply, "readers" or "forever". The doubt stays in force.
+// no reply, "readers" or "forever". The doubt stays in force. With -previous N, the last N nodes are
+// the previous list of a caller that is moving.
 type scenario struct {
 	call  *job.Call
 	doubt time.Duration
@@ -42,6 +44,9 @@ func moment(field *time.Duration) func(string) error {
 	}
 }
 
+// marks are those of the tokens with these names. Others are unmarked.
+var marks = map[string]lease.Mark{"mover": lease.Mover, "of1": 1, "of3": 3}
+
 func (s *scenario) play(t *testing.T, words []string) string {
 	var now time.Duration
 	require.NoError(t, moment(&now)(words[0]))
@@ -59,6 +64,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.Func("began", "", moment(&look.Began))
 	f.Func("doubt", "", moment(&s.doubt))
 	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
+	previous := f.Int("previous", 0, "how many nodes at the end are another list")
 	require.NoError(t, f.Parse(words[2:]))
 	if s.call == nil {
 		s.call = job.NewCall(settings, start)
@@ -67,10 +73,12 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	for word := range strings.SplitSeq(*nodes, ",") {
 		key, special := keys[word]
 		if !special {
-			key = job.Key{Kind: job.Token, Token: word}
+			key = job.Key{Kind: job.Token, Token: word, Mark: marks[word]}
 		}
 		look.Keys = append(look.Keys, key)
 	}
+	look.Lists = lease.Lists{Current: lease.First(len(look.Keys) - *previous)}
+	look.Lists.Previous = lease.First(len(look.Keys)) &^ look.Lists.Current
 	switch words[1] {
 	case "decided":
 		return fmt.Sprint(look.IsDecided(s.doubt != 0))

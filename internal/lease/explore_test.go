@@ -41,27 +41,28 @@ type config struct {
 	alone      bool  // one client, and everybody else: where it has no key there may be one of theirs, or not, at any time
 	deep       int   // a renewal begins while so many commands may be under way to a node
 	renews     bool
-	checks     bool // with renews, locks are also checked
-	lost       int  // so many connections at a time have late commands
-	restarts   bool // nodes restart, which ends their connections
-	forgets    bool // nodes lose the keys, and then grant none until what they may have lost is over (the restart guard)
-	waits      bool // commands wait to be sent: then acquisitions go last, and are not lost with the connection
-	fencing    bool // with forgets, nodes lose the counters, too, and go on from their clocks
-	ahead      bool // a node's clock may be ahead of all fencing numbers, at any moment
-	untimed    bool // keys can vanish at any time, and no clock says so: only numbers are checked
-	shared     bool // both clients resume the same lock at once
-	keeps      int8 // minimum hold
-	floor      int8 // the keys last for so long at least
-	breaks     bool // somebody deletes the keys on all nodes
-	resumes    bool // the first client hands its lock to another process
-	errors     bool // nodes answer with an error, and have done what they were asked, or not
-	resends    bool // commands come back with NOSCRIPT and are sent again
-	slow       bool // replies can be late: nobody waits for them any more, and they come all the same
-	refuses    bool // a node can be out of reach: then commands are answered at once, before older ones
-	strays     bool // the address of node 0 leads to the server of node 1, and back, at any time
-	succeeds   bool // once, node 1 gets a new server: with the keys, or without them and with the guard
-	readers    int  // so many clients are readers; with two, writers can have any key that is free
-	bare       bool // readers may renew and release with the lock key alone
+	checks     bool  // with renews, locks are also checked
+	lost       int   // so many connections at a time have late commands
+	restarts   bool  // nodes restart, which ends their connections
+	forgets    bool  // nodes lose the keys, and then grant none until what they may have lost is over (the restart guard)
+	waits      bool  // commands wait to be sent: then acquisitions go last, and are not lost with the connection
+	fencing    bool  // with forgets, nodes lose the counters, too, and go on from their clocks
+	ahead      bool  // a node's clock may be ahead of all fencing numbers, at any moment
+	untimed    bool  // keys can vanish at any time, and no clock says so: only numbers are checked
+	shared     bool  // both clients resume the same lock at once
+	keeps      int8  // minimum hold
+	floor      int8  // the keys last for so long at least
+	breaks     bool  // somebody deletes the keys on all nodes
+	resumes    bool  // the first client hands its lock to another process
+	errors     bool  // nodes answer with an error, and have done what they were asked, or not
+	resends    bool  // commands come back with NOSCRIPT and are sent again
+	slow       bool  // replies can be late: nobody waits for them any more, and they come all the same
+	refuses    bool  // a node can be out of reach: then commands are answered at once, before older ones
+	strays     bool  // the address of node 0 leads to the server of node 1, and back, at any time
+	succeeds   bool  // once, node 1 gets a new server: with the keys, or without them and with the guard
+	readers    int   // so many clients are readers; with two, writers can have any key that is free
+	bare       bool  // readers may renew and release with the lock key alone
+	moving     Lists // those of the last client; another client has only the list Current
 
 	// Controls drop an assumption, or a check of the nodes. The explorer must find
 	// what is expected.
@@ -71,6 +72,7 @@ type config struct {
 	behind    bool // the clock of a node that has lost its fencing counter is behind it
 	blind     Op   // the nodes do this without comparing the token
 	apart     bool // the first client has a list of one node
+	hasty     bool // the client that moves takes a majority of all nodes for a quorum
 	nameless  bool // servers do not identify themselves
 }
 
@@ -137,12 +139,39 @@ type explorer struct {
 }
 
 func (x *explorer) fresh(c int) Lease {
-	l := Lease{Shared: x.reads(c), Size: x.nodes, TTL: time.Duration(x.ttl), Drift: time.Duration(x.drift)}
+	l := Lease{Shared: x.reads(c), Lists: x.listsOf(c), TTL: time.Duration(x.ttl), Drift: time.Duration(x.drift)}
 	l.Floor.Keys, l.Floor.Valid = time.Duration(x.floor), time.Duration(max(x.floor-x.drift, 0))
-	if x.apart && c == 0 {
-		l.Size = 1
+	if x.hasty {
+		l.Lists = Lists{Current: l.Lists.Current | l.Lists.Previous}
 	}
 	return l
+}
+
+// listsOf returns the lists of which a client needs a majority.
+func (x *explorer) listsOf(c int) Lists {
+	switch {
+	case x.apart && c == 0:
+		return Lists{Current: 1}
+	case x.moving == Lists{}:
+		return Lists{Current: 1<<x.nodes - 1}
+	case c == 0 && !x.alone:
+		return Lists{Current: x.moving.Current}
+	}
+	return x.moving
+}
+
+// majorities returns of how many lists the nodes are more than half. The judge counts by itself.
+func majorities(nodes Set, lists Lists) (n int) {
+	for _, list := range []Set{lists.Current, lists.Previous} {
+		if 2*(nodes&list).Len() > list.Len() {
+			n++
+		}
+	}
+	return n
+}
+
+func ofEach(nodes Set, lists Lists) bool {
+	return majorities(nodes, lists) == majorities(Everywhere, lists)
 }
 
 // loses reports whether a release can remain without an answer.
@@ -290,15 +319,15 @@ func (x *explorer) check(w *world) string {
 		if left > 0 && w.ghost[c].broken != 0 && left >= w.ghost[c].broken {
 			return "a broken lock was renewed"
 		}
-		keep, denied := 0, 0
+		var keep, denied Set
 		for n := range x.nodes {
 			s := &w.site[n]
 			if s.denied[c] {
-				denied++
+				denied |= 1 << n
 			}
 			guards := s.abstains == x.value(c) && s.abstained-2*x.drift >= left
 			if guards || s.owner == x.value(c) && s.left-2*x.drift >= left {
-				keep++
+				keep |= 1 << n
 			}
 			if l.Resuming || w.ghost[c].heir || x.safety || !l.Clean(n) {
 				continue
@@ -316,10 +345,10 @@ func (x *explorer) check(w *world) string {
 				}
 			}
 		}
-		if left > 0 && denied >= l.quorum() {
+		if left > 0 && majorities(denied, l.Lists) > 0 {
 			return "a lock is kept though a majority has said that it is gone"
 		}
-		if left > 0 && keep < l.quorum() && !x.forgets && !x.breaks {
+		if left > 0 && !ofEach(keep, l.Lists) && !x.forgets && !x.breaks {
 			return "no quorum keeps the keys for the validity"
 		}
 	}
@@ -491,7 +520,7 @@ func (x *explorer) settle(w *world) {
 // the clients.
 func (x *explorer) print(w *world) uint64 {
 	a := x.printAs(w, 0, 1)
-	if x.alone || x.resumes || x.readers == 1 {
+	if x.alone || x.resumes || x.readers == 1 || x.moving != (Lists{}) {
 		return a
 	}
 	b := x.printAs(w, 1, 0)
@@ -501,14 +530,14 @@ func (x *explorer) print(w *world) uint64 {
 func (x *explorer) printAs(w *world, a, b int) uint64 {
 	type column struct {
 		node   [2]Node
-		listed [2]bool
+		listed [4]bool
 		site   site
 	}
 	sum := uint64(len(w.bad)) // A forbidden step may lead to a state that is known already.
 	for n := range x.nodes {
 		col := column{
 			[2]Node{w.lease[a].Nodes[n], w.lease[b].Nodes[n]},
-			[2]bool{n < w.lease[a].Size, n < w.lease[b].Size},
+			[4]bool{w.lease[a].Lists.Current.Has(n), w.lease[b].Lists.Current.Has(n), x.moving.Current.Has(n), x.moving.Previous.Has(n)},
 			w.site[n],
 		}
 		if a == 1 {
@@ -564,7 +593,7 @@ func (x *explorer) next(from *world, yield func(label, *world)) {
 					w.bad = "a lock is handed out that has expired"
 				}
 				// The control with a slow clock goes on until a later holder does get such a number.
-				if x.fencing && !x.behind && w.raised(uint8(w.lease[c].Number)) < x.nodes/2+1 {
+				if x.fencing && !x.behind && !ofEach(w.raised(uint8(w.lease[c].Number)), w.lease[c].Lists) {
 					w.bad = "a later holder could get a number that is not larger"
 				}
 				if x.fencing {
@@ -824,12 +853,11 @@ func (w *world) reached(n int) *site {
 	return &w.site[n]
 }
 
-// raised returns how many nodes give larger numbers from now on.
-func (w *world) raised(number uint8) int {
-	n := 0
+// raised returns the nodes that give larger numbers from now on.
+func (w *world) raised(number uint8) (n Set) {
 	for i := range w.site {
 		if w.site[i].counter >= number || w.site[i].clock > number {
-			n++
+			n |= 1 << i
 		}
 	}
 	return n
@@ -1091,7 +1119,19 @@ var configs = []config{
 	{name: "two-readers", about: "two readers against all writers", readers: 2, ttl: 1},
 	{name: "two-readers-renew", about: "and renewals and lost connections, on a single node", readers: 2, nodes: 1, ttl: 2, renews: true, lost: 1},
 	{name: "two-readers-bare", about: "drift, and commands without the set", readers: 2, nodes: 1, ttl: 3, drift: 1, renews: true, bare: true},
+	{name: "one-moving", about: "from one node to three, with renewals, checks and refills", moving: Lists{0b111, 0b1}, ttl: 2, alone: true, renews: true, checks: true},
+	{name: "one-moving-away", about: "to three others", nodes: 4, moving: Lists{0b111, 0b1000}, ttl: 2, alone: true, renews: true},
+	{name: "one-moving-break", about: "and somebody deletes the keys", nodes: 4, moving: Lists{0b111, 0b1000}, ttl: 3, alone: true, renews: true, breaks: true},
+	{name: "one-moving-five", large: true, about: "from three to five", nodes: 5, moving: Lists{0b11111, 0b111}, ttl: 2, alone: true, renews: true},
+	{name: "one-moving-fence", about: "fencing numbers", moving: Lists{0b1, 0b111}, ttl: 2, alone: true, fencing: true, tries: 1},
+	{name: "one-moving-away-fence", large: true, about: "to three others", nodes: 4, moving: Lists{0b111, 0b1000}, ttl: 1, alone: true, fencing: true, tries: 1, safety: true},
+	{name: "two-moving-old", about: "a client of one node, and one that moves between that and three", moving: Lists{0b1, 0b111}, ttl: 2},
+	{name: "two-moving-new", about: "a client of the three, and the same mover", moving: Lists{0b111, 0b1}, ttl: 2, safety: true},
+	{name: "two-moving-old-fence", large: true, about: "fencing numbers; 3 attempts", moving: Lists{0b1, 0b111}, ttl: 1, fencing: true, tries: 3, safety: true},
+	{name: "two-moving-new-fence", large: true, about: "fencing numbers; 2 attempts", moving: Lists{0b111, 0b1}, ttl: 1, fencing: true, ahead: true, tries: 2, safety: true},
+	{name: "two-moving-reader", about: "a reader of one node, and a writer that moves", readers: 1, moving: Lists{0b1, 0b111}, ttl: 1},
 
+	{name: "control: hasty move", about: "a majority of both lists together", nodes: 4, moving: Lists{0b1, 0b1110}, hasty: true, ttl: 2, safety: true, expect: "two holders"},
 	{name: "control: unguarded reader", about: "a node forgets a reader or a writer, without the guard", readers: 1, nodes: 1, ttl: 2, forgets: true, safety: true, unguarded: true, expect: "two holders"},
 	{name: "control: blind unshare", about: "a reader deletes the marker under another", readers: 2, nodes: 1, ttl: 2, safety: true, blind: Release, expect: "no quorum keeps the keys for the validity"},
 	{name: "control: no guard", about: "nodes forget, without the guard", ttl: 2, forgets: true, safety: true, unguarded: true, expect: "two holders"},

@@ -5,6 +5,7 @@
 // One rule decides everything. A node that sets or renews the keys promises to keep them for their TTL. The lock is
 // held until the moment for which a quorum of nodes has promised: see [Lease.Deadline]. That moment alone says whether
 // an acquisition has won, a renewal has succeeded, or a lock is lost. The order of the replies does not matter.
+// [Lists] says what a quorum is.
 //
 // What the caller owes:
 //
@@ -24,34 +25,8 @@
 package lease
 
 import (
-	"math/bits"
-	"slices"
 	"time"
 )
-
-// MaxNodes is a constant so that a Lease is one comparable value: tests can store and compare every state.
-const MaxNodes = 9
-
-// Set is a set of nodes, one bit each.
-type Set uint16
-
-// Everywhere is the set of all nodes.
-const Everywhere Set = 1<<MaxNodes - 1
-
-// Has reports whether a node is in the set.
-func (s Set) Has(node int) bool { return s&(1<<node) != 0 }
-
-// Len returns how many nodes are in the set.
-func (s Set) Len() int { return bits.OnesCount16(uint16(s)) }
-
-// All yields the nodes in the set, for range.
-func (s Set) All(yield func(node int) bool) {
-	for ; s != 0; s &= s - 1 { // without its first node
-		if !yield(bits.TrailingZeros16(uint16(s))) {
-			return
-		}
-	}
-}
 
 // Op is what a node is asked to do, in one atomic step that compares the token.
 type Op uint8
@@ -146,7 +121,7 @@ type Floor struct {
 
 // Lease is the state of one token. Set the first six fields, then call Acquire or Resume, once.
 type Lease struct {
-	Size     int           // the number of nodes
+	Lists    Lists         // the nodes, and which of them make a quorum
 	TTL      time.Duration // of the keys
 	Drift    time.Duration // by how much the clocks of client and node can differ after a TTL
 	NoRefill bool          // others may release the token, and a late refill would bring its keys back
@@ -166,8 +141,8 @@ type Lease struct {
 // Deadline returns until when a quorum of nodes has promised to keep the keys: the
 // quorum-th latest promise. (Raft finds its commit index like this.)
 //
-// Until then each of these nodes refuses every other token. Any two quorums share a
-// node, so no other token has a deadline that has not passed.
+// Until then each of these nodes refuses every other token. Any two quorums of clients that
+// have a list in common share a node, so no other token has a deadline that has not passed.
 func (l *Lease) Deadline() time.Duration { return l.raised(l.promised()) }
 
 // raised returns how far a promise reaches with the floor.
@@ -181,11 +156,10 @@ func (l *Lease) raised(until time.Duration) time.Duration {
 // promised is Deadline without the floor. It grows with each renewal, and so it tells them apart.
 func (l *Lease) promised() time.Duration {
 	var until [MaxNodes]time.Duration
-	for i, n := range l.nodes() {
-		until[i] = n.Until
+	for i := range l.nodes() {
+		until[i] = l.Nodes[i].Until
 	}
-	slices.Sort(until[:l.Size])
-	return until[l.Size-l.quorum()]
+	return l.Lists.Reached(&until)
 }
 
 // Renewed returns the moment from which a quorum of nodes has promised a whole TTL.
@@ -367,10 +341,11 @@ func (l *Lease) Answer(now time.Duration, node int, c Command, r Reply) Command 
 }
 
 // Other returns for which other node the server has promised or refused the keys, or -1. An
-// address can lead to the wrong server for a while, which must not count twice.
+// address can lead to the wrong server for a while, which must not count twice in one list. In two
+// lists a server can have two sets of keys, so its reply for one says nothing about the other.
 func (l *Lease) Other(node int, server uint64) int {
 	for other, n := range l.nodes() {
-		if other != node && n.Server == server && server != 0 {
+		if other != node && n.Server == server && server != 0 && l.Lists.together(node, other) {
 			return other
 		}
 	}
@@ -470,13 +445,13 @@ func (l *Lease) vote(n *Node, c Command, r Reply) {
 func (l *Lease) decide(now time.Duration) Command {
 	if now >= l.Deadline() {
 		possible := func(n Node) bool { return n.Pending || now < l.raised(n.Until) }
-		if l.Phase != Acquiring || l.count(possible) < l.quorum() {
+		if l.Phase != Acquiring || !l.quorum(possible) {
 			l.end(now)
 		}
 		return Command{}
 	}
 	if l.Phase != Held {
-		if l.count(Node.voted) < l.quorum() {
+		if !l.quorum(Node.voted) {
 			return l.confirm(now)
 		}
 		l.Phase = Held
@@ -489,7 +464,7 @@ func (l *Lease) decide(now time.Duration) Command {
 // later number is larger. A node votes for a number once, so not even two attempts that overlap can get the same.
 func (l *Lease) confirm(now time.Duration) Command {
 	if l.Phase == Confirming {
-		if l.count(func(n Node) bool { return n.Pending || n.Voted }) < l.quorum() {
+		if !l.quorum(func(n Node) bool { return n.Pending || n.Voted }) {
 			l.end(now)
 		}
 		return Command{}
@@ -518,9 +493,9 @@ func (l *Lease) refill(now time.Duration) Command {
 			continue
 		}
 		switch seen := l.seenSince(n.Missed); {
-		case seen.Len() >= l.quorum():
+		case l.Lists.Quorum(seen):
 			to |= 1 << i
-		case !n.Had && seen != 0 && (seen|l.neverHad(n.Missed)).Len() >= l.quorum():
+		case !n.Had && seen != 0 && l.Lists.Quorum(seen|l.neverHad(n.Missed)):
 			to |= 1 << i
 			l.Nodes[i].Copied = n.Missed
 		}
@@ -576,13 +551,8 @@ func (l *Lease) where(which func(Node) bool) Set {
 	return to
 }
 
-// Quorum returns how many of n nodes make a quorum: ⌊n/2⌋+1. n counts the nodes
-// that are configured, reachable or not; any two quorums share a node.
-func Quorum(n int) int { return n/2 + 1 }
-
-func (l *Lease) count(which func(Node) bool) int { return l.where(which).Len() }
-func (l *Lease) quorum() int                     { return Quorum(l.Size) }
-func (l *Lease) nodes() []Node                   { return l.Nodes[:l.Size] }
-func all(Node) bool                              { return true }
-func (n Node) dirty() bool                       { return n.Keys != Free }
-func (n Node) voted() bool                       { return n.Voted }
+func (l *Lease) quorum(which func(Node) bool) bool { return l.Lists.Quorum(l.where(which)) }
+func (l *Lease) nodes() []Node                     { return l.Nodes[:l.Lists.Size()] }
+func all(Node) bool                                { return true }
+func (n Node) dirty() bool                         { return n.Keys != Free }
+func (n Node) voted() bool                         { return n.Voted }

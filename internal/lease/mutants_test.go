@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each mutant is a deliberate bug in lease.go: the first text is replaced by the
+// Each mutant is a deliberate bug in lease.go or quorum.go: the first text is replaced by the
 // second. The explorer must find every one of them, in the configuration that is named.
 var mutants = []struct{ about, old, new, config string }{
 	{"half of the nodes are a quorum", "return n/2 + 1", "return n / 2", "one-waits-fence"},
@@ -26,7 +26,7 @@ var mutants = []struct{ about, old, new, config string }{
 	{"an error counts as not executed", "r.Result == Taken || r.Result == Unsent", "r.Result != Done", "one"},
 	{"a release skips nodes that have not answered", "return n.Keys != Free }", "return n.Keys > Sent }", "one"},
 	{"clean-up ends after one TTL", "2*(l.LongestTTL()+drift)", "l.TTL+0*drift", "one-lost-renew"},
-	{"a node is refilled before a quorum has renewed", "case seen.Len() >= l.quorum():", "case true:", "one-break"},
+	{"a node is refilled before a quorum has renewed", "case l.Lists.Quorum(seen):", "case true:", "one-break"},
 	{"a node that has lost the keys completes a quorum", "n.Had = n.Had || r.Result == Done", "", "one-break"},
 	{"a copy confirms the round that it comes from", " && n.Copied < missed", "", "one-break"},
 	{"a node is refilled while a command is late", "n.Keys != Free && n.Keys != Maybe", "n.Keys == Sent", "one-lost-renew"},
@@ -39,7 +39,7 @@ var mutants = []struct{ about, old, new, config string }{
 	{"missing keys do not void the promise", "n.Until, n.Checked, n.Missed = 0, 0, ifRenewed", "n.Missed = ifRenewed", "one-break"},
 	{"a check counts as a renewal", "n.Checked, n.Missed = max(", "n.Until, n.Missed = max(", "one-check"},
 	{"an old check allows a refill", "max(n.Until, n.Checked) >= missed", "n.Until >= missed || n.Checked != 0", "one-check-break"},
-	{"no second fencing round", "if l.count(Node.voted) < l.quorum()", "if false", "one-waits-fence"},
+	{"no second fencing round", "if !l.quorum(Node.voted)", "if false", "one-waits-fence"},
 	{"votes for a smaller number count for the larger", "l.Nodes[i].Voted = false\n\t\t\t}", "_ = i\n\t\t\t}", "one-waits-fence"},
 	{"a refused confirmation counts as a vote", "n.Voted || r.Result == Done && r.Server == n.Server", "true", "one-waits-fence"},
 	{"a failed resume releases the keys", "if l.Resuming { // the keys belong", "if false { // the keys belong", "one-resume"},
@@ -52,30 +52,32 @@ var mutants = []struct{ about, old, new, config string }{
 	{"a new server inherits the promise", "n.Until, n.Checked, n.Server = 0, 0, r.Server", "n.Server = r.Server", "one-stray-deep"},
 	{"the keys do not last for the floor", "l.Floor.From+l.Floor.Keys-c.At", "0", "one-floor"},
 	{"a node without the keys promises the floor", "if until == 0 {", "if false {", "one-floor-break"},
+	{"the later deadline of two lists counts", "return min(l.Current.Reached", "return max(l.Current.Reached", "one-moving"},
+	{"the previous list has no part in the deadline", "if !l.Moving() {\n\t\treturn l.Current.Reached", "if true {\n\t\treturn l.Current.Reached", "one-moving-away"},
+	{"one list stores the fencing number", " && (!l.Moving() || nodes.MostOf(l.Previous))", "", "one-moving-fence"},
+	{"a majority of either list confirms the fencing number", "return l.Lists.Quorum(l.where(which))", "return l.Lists.Either(l.where(which))", "one-moving-fence"},
 	{"any server confirms for a node", " && r.Server == n.Server", "", "one-stray-fence"},
 }
 
 func TestTheExplorerCatchesEveryMutant(t *testing.T) {
-	source, err := os.ReadFile("lease.go")
-	require.NoError(t, err)
-	explorer, err := os.ReadFile("explore_test.go")
-	require.NoError(t, err)
-	readers, err := os.ReadFile("readers_test.go")
-	require.NoError(t, err)
+	files := map[string]string{"go.mod": "module lease\ngo 1.25\n"}
+	for _, name := range []string{"lease.go", "quorum.go", "explore_test.go", "readers_test.go"} {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		files[name] = string(text)
+	}
 	found := regexp.MustCompile(`explore_test\.go:\d+: (.*, after \d+ steps)`)
 	for _, m := range mutants {
-		require.Equal(t, 1, strings.Count(string(source), m.old), "%s: places that match", m.about)
+		require.Equal(t, 1, strings.Count(files["lease.go"]+files["quorum.go"], m.old), "%s: places that match", m.about)
 		if testing.Short() || raced {
 			continue
 		}
 		t.Run(m.about, func(t *testing.T) {
 			dir := t.TempDir()
-			for name, text := range map[string]string{
-				"go.mod":          "module lease\ngo 1.25\n",
-				"lease.go":        strings.Replace(string(source), m.old, m.new, 1),
-				"explore_test.go": string(explorer),
-				"readers_test.go": string(readers),
-			} {
+			for name, text := range files {
+				if !strings.HasSuffix(name, "_test.go") {
+					text = strings.Replace(text, m.old, m.new, 1)
+				}
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 			}
 			test := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-run=TestEveryState/^"+m.config+"$", ".", "-everything")

@@ -36,3 +36,19 @@ func (t Tally) Split() bool {
 func (t Tally) Certain() bool {
 	return t.Granted >= t.Quorum() || t.Denied() || t.Unavailable() || t.Outstanding() == 0
 }
+
+// Heard reports whether a quorum has granted or refused, or it is known that none will.
+func (t Tally) Heard() bool { return t.Granted+t.Refused >= t.Quorum() || t.Unavailable() }
+
+// Worse reports whether t is further from winning than u, which is the tally of another list. The
+// worse one can speak for both: it wins only if both do, and it fails as soon as either does.
+func (t Tally) Worse(u Tally) bool {
+	for _, bad := range [...]func(Tally) bool{Tally.Unavailable, Tally.Denied, Tally.CannotWin, Tally.Doubtful, Tally.lacksQuorum} {
+		if bad(t) != bad(u) {
+			return bad(t)
+		}
+	}
+	return t.Outstanding() > u.Outstanding()
+}
+
+func (t Tally) lacksQuorum() bool { return t.Granted < t.Quorum() }

@@ -68,3 +68,29 @@ func TestAnyTwoQuorumsShareANode(t *testing.T) {
 		require.LessOrEqual(t, lease.Quorum(n), n)
 	}
 }
+
+func TestTheWorseTallyWinsOnlyIfBothDoAndFailsIfEitherDoes(t *testing.T) {
+	var all []lease.Tally
+	for _, nodes := range []int{1, 3, 5} {
+		for granted := range nodes + 1 {
+			for refused := range nodes - granted + 1 {
+				for failed := range nodes - granted - refused + 1 {
+					all = append(all, lease.Tally{Nodes: nodes, Granted: granted, Refused: refused, Failed: failed})
+				}
+			}
+		}
+	}
+	wins := func(t lease.Tally) bool { return t.Granted >= t.Quorum() }
+	for _, a := range all {
+		for _, b := range all {
+			worse := a
+			if b.Worse(a) {
+				worse = b
+			}
+			if wins(worse) != (wins(a) && wins(b)) || worse.CannotWin() != (a.CannotWin() || b.CannotWin()) ||
+				worse.Unavailable() != (a.Unavailable() || b.Unavailable()) {
+				t.Fatalf("%+v speaks for %+v and %+v", worse, a, b)
+			}
+		}
+	}
+}

@@ -6,12 +6,16 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/gate"
+	"github.com/redquorum/go-redlock/internal/lease"
 )
 
 // Set is the nodes of a redlock.Locker, with what the packages that are built on it need to use them.
 type Set struct {
 	*config.Locker
+	// Nodes are those of the current list, and then the others of the previous one. All of them take
+	// keys with the current prefix.
 	Nodes []Node
+	Lists lease.Lists
 	Ops   *gate.Gate // the operations that Close ends and waits for
 	Locks Locks
 }

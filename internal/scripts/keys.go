@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -150,6 +151,41 @@ func appendQueueKeys(args, keys []any) []any {
 		}
 	}
 	return args
+}
+
+// WithPrefix returns the same call for locks with another key prefix. The keys of its locks begin
+// with from. A call without keys stays as it is.
+func (c *Call) WithPrefix(from, to string) *Call {
+	if c == nil || c.keys == 0 {
+		return c
+	}
+	renamed := *c
+	renamed.Args, renamed.Bare = slices.Clone(c.Args), c.Bare.WithPrefix(from, to)
+	for i := 1; i <= c.keys; i++ {
+		key := c.Args[i].(string)
+		other := withPrefix(key, from, to)
+		renamed.Args[i], renamed.Size = other, renamed.Size+len(other)-len(key)
+	}
+	renamed.Key = renamed.Args[1].(string)
+	return &renamed
+}
+
+// withPrefix renames a lock's key or a side key. Whether a side key is escaped depends on the whole
+// key of its owner, so it is derived again.
+func withPrefix(key, from, to string) string {
+	rest, isSideKey := strings.CutPrefix(key, Reserved)
+	if !isSideKey {
+		return to + strings.TrimPrefix(key, from)
+	}
+	kind, stem, _ := strings.Cut(rest, ":")
+	prefix, of := Reserved+kind+":", ofLock
+	if at := strings.LastIndex(stem, escapeMark); at >= 0 && prefix != counterPrefix {
+		name, _, _ := strings.Cut(stem[at+len(escapeMark):], ":")
+		stem, of = stem[:at], owner(name)
+	} else if ambiguous(prefix, ofLock, stem) { // That of a lock would be escaped.
+		of = ofSemaphore
+	}
+	return sideKey(prefix, of, to+strings.TrimPrefix(stem, from))
 }
 
 // inSlot returns the name that a side key has on a server that keeps a script within one slot.

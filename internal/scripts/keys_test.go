@@ -2,6 +2,7 @@ package scripts_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,4 +228,27 @@ func FuzzCutPermit(f *testing.F) {
 		semaphore, number, ok := scripts.CutPermit(scripts.Permit(name, int(n)+1))
 		require.Equal(t, []any{name, int(n) + 1, true}, []any{semaphore, number, ok})
 	})
+}
+
+func TestACallWithAnotherPrefixIsTheCallForThatPrefix(t *testing.T) {
+	prefixes := []string{"", "lock:", "{locks}:", "open{", "~redlock:", "pages/1.."}
+	calls := func(prefix string, o keyOwner) []*scripts.Call {
+		o.key = prefix + o.key
+		fenced := scripts.Fencing{Least: 1, TTL: time.Hour}
+		return append(o.calls(), scripts.Renew([]string{o.key, prefix + "other"}, "token", time.Second, fenced), scripts.Publish("text"))
+	}
+	for _, o := range slices.Concat(family(t, "doc"), family(t, "3")) {
+		for _, from := range prefixes {
+			for _, to := range prefixes {
+				want := calls(to, o)
+				for i, call := range calls(from, o) {
+					for got, want := call.WithPrefix(from, to), want[i]; got != nil || want != nil; got, want = got.Bare, want.Bare {
+						if !slices.Equal(want.Args, got.Args) || want.Key != got.Key {
+							t.Fatalf("from %q to %q: got %q, want %q", from, to, got.Args, want.Args)
+						}
+					}
+				}
+			}
+		}
+	}
 }

@@ -21,6 +21,8 @@ type Acquired struct {
 	// holder uses another library, which calls no waiter. Only for refused votes.
 	Owner   string
 	Foreign bool
+	// Mark is the character of that holder's token which has its mark, or 0; see package token.
+	Mark byte
 	// Shared says that readers hold a key, and Barred that a waiting writer keeps new readers out.
 	Shared, Barred bool
 }
@@ -53,7 +55,11 @@ func parseRefusal(reply []any, keys int) (Acquired, error) {
 	if !isTTL || !isLabel && !foreign && !shared && !barred || !isHeld {
 		return Acquired{}, unexpected(acquire, reply)
 	}
-	return Acquired{Wait: wait, Owner: string(owner), Foreign: foreign, Shared: shared, Barred: barred, Held: held}, nil
+	refusal := Acquired{Wait: wait, Foreign: foreign, Shared: shared, Barred: barred, Held: held}
+	if len(owner) >= 2 && owner[0] != 0 && owner[1] == '.' {
+		refusal.Mark, refusal.Owner = owner[0], string(owner[2:])
+	}
+	return refusal, nil
 }
 
 // parsePositions reads positions in KEYS, which begin with 1.

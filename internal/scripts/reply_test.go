@@ -106,7 +106,10 @@ func encodeAcquired(a scripts.Acquired) any {
 	if a.Wait == scripts.Forever {
 		left = -1
 	}
-	reply := []any{left, []byte(a.Owner)}
+	reply := []any{left, []byte{}}
+	if a.Mark != 0 {
+		reply[1] = append([]byte{a.Mark, '.'}, a.Owner...)
+	}
 	if a.Shared {
 		reply[1] = int64(1)
 	}
@@ -224,7 +227,7 @@ func TestWhateverAcquireMayAnswerIsParsed(t *testing.T) {
 			}
 			want.Held = rand.Perm(keys)[:1+rand.IntN(keys)]
 			if want.Foreign = rand.IntN(2) == 0; !want.Foreign {
-				want.Owner = []string{"", "db1:17", "Zoë"}[rand.IntN(3)]
+				want.Mark, want.Owner = 'v', []string{"", "db1:17", "Zoë"}[rand.IntN(3)]
 			}
 		}
 		got, err := scripts.ParseAcquire(encodeAcquired(want), keys)
@@ -267,7 +270,7 @@ func TestRepliesAtTheEdges(t *testing.T) {
 		{name: "a position before the first", reply: []any{int64(5), nil, int64(0)}, keys: 2, err: "array of 3"},
 		{name: "a position after the last", reply: []any{int64(5), nil, int64(3)}, keys: 2, err: "array of 3"},
 		{name: "a position that is a text", reply: []any{int64(5), nil, []byte("1")}, keys: 2, err: "array of 3"},
-		{name: "a holder with a label", reply: []any{int64(5), []byte("db1:17"), int64(1)}, keys: 1, want: heldBy("db1:17", 5*time.Millisecond, 0)},
+		{name: "a holder with a label", reply: []any{int64(5), []byte("v.db1:17"), int64(1)}, keys: 1, want: heldBy("db1:17", 5*time.Millisecond, 0)},
 		{name: "a label that is an unknown number", reply: []any{int64(5), int64(3), int64(1)}, keys: 1, err: "array of 3"},
 		{name: "an empty array", reply: []any{}, keys: 1, err: "array of 0"},
 		{name: "nothing", reply: nil, keys: 1, err: "<nil>"},

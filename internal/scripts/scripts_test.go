@@ -73,7 +73,11 @@ func refused(wait time.Duration, held ...int) scripts.Acquired {
 
 // heldBy is what is said of a holder with a token as this library makes them.
 func heldBy(owner string, wait time.Duration, held ...int) scripts.Acquired {
-	return scripts.Acquired{Wait: wait, Owner: owner, Held: held}
+	refusal := scripts.Acquired{Wait: wait, Owner: owner, Held: held}
+	if owner != "" {
+		refusal.Mark = 'v' // The random part of the tests' tokens ends with it.
+	}
+	return refusal
 }
 
 func TestAcquire(t *testing.T) {

@@ -1,6 +1,7 @@
 // Package token makes the values that lock keys hold. A token is 128 random bits in
 // base64url, a dot, and the label of its owner. The random part alone makes it
-// unguessable; the label is for people.
+// unguessable; the label is for people. The last character before the dot has four bits
+// to spare. They hold a [lease.Mark], which earlier versions set to 0 and ignore.
 package token
 
 import (
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/redquorum/go-redlock/internal/lease"
 )
 
 const (
@@ -26,12 +29,19 @@ const maxOwner = 128
 // shorter, those of other libraries, too.
 const Longest = 256
 
+// alphabet is that of base64url.
+const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+
+// markBits are the bits of a character that the random part leaves unused.
+const markBits = 0b1111
+
 // New returns a token that nobody else has.
-func New(owner string) string {
+func New(owner string, mark lease.Mark) string {
 	var random [randomBytes]byte
 	_, _ = rand.Read(random[:]) // never fails: it ends the program instead
 	var token [randomChars + 1 + maxOwner]byte
 	base64.RawURLEncoding.Encode(token[:], random[:])
+	token[randomChars-1] = alphabet[random[randomBytes-1]&0b11<<4|byte(mark)&markBits]
 	token[randomChars] = '.'
 	n := copy(token[randomChars+1:], owner)
 	return string(token[:randomChars+1+n])
@@ -40,15 +50,28 @@ func New(owner string) string {
 // Owner returns the label in a token, or "" if it is not a token of ours:
 // other libraries store other values under the same keys.
 func Owner(token string) string {
+	if !isOurs(token) {
+		return ""
+	}
+	return token[randomChars+1:]
+}
+
+// MarkOf returns the mark of a token. That of another library is unmarked.
+func MarkOf(token string) lease.Mark {
+	if !isOurs(token) {
+		return lease.Unmarked
+	}
+	return MarkIn(token[randomChars-1])
+}
+
+// MarkIn returns the mark in the character before the dot of a token.
+func MarkIn(char byte) lease.Mark {
+	return lease.Mark(max(strings.IndexByte(alphabet, char), 0) & markBits) //nolint:gosec // It has four bits.
+}
+
+func isOurs(token string) bool {
 	random, owner, found := strings.Cut(token, ".")
-	if !found || len(random) != randomChars || CheckOwner(owner) != nil {
-		return ""
-	}
-	_, err := base64.RawURLEncoding.DecodeString(random)
-	if err != nil || strings.ContainsAny(random, "\r\n") { // which the decoder skips
-		return ""
-	}
-	return owner
+	return found && len(random) == randomChars && strings.TrimLeft(random, alphabet) == "" && CheckOwner(owner) == nil
 }
 
 // CheckOwner returns why a label cannot be an owner's, or nil.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/token"
 )
 
@@ -29,11 +30,11 @@ func FuzzTokens(f *testing.F) {
 		if !usable {
 			return
 		}
-		value := token.New(label)
+		value := token.New(label, lease.Mover)
 		require.Regexp(t, tokenForm, value)
 		require.Equal(t, label, value[23:])
 		require.Equal(t, label, token.Owner(value))
-		require.NotEqual(t, value, token.New(label))
+		require.NotEqual(t, value, token.New(label, lease.Mover))
 	})
 }
 
@@ -42,7 +43,7 @@ func FuzzTokens(f *testing.F) {
 func TestEveryBitOfATokenIsDrawn(t *testing.T) {
 	var ones, zeros [16]byte
 	for range 100 {
-		random, err := base64.RawURLEncoding.DecodeString(token.New("owner")[:22])
+		random, err := base64.RawURLEncoding.DecodeString(token.New("owner", lease.Mover)[:22])
 		require.NoError(t, err)
 		for i, b := range random {
 			ones[i] |= b
@@ -73,4 +74,14 @@ func FuzzOwnerOf(f *testing.F) {
 		require.Regexp(t, tokenForm, text)
 		require.Equal(t, owner, text[23:])
 	})
+}
+
+func TestAMarkIsReadBack(t *testing.T) {
+	for mark := lease.Unmarked; mark <= lease.Mover; mark++ {
+		require.Equal(t, mark, token.MarkOf(token.New("owner", mark)))
+	}
+	earlier := base64.RawURLEncoding.EncodeToString([]byte("sixteen bytes..\xff")) + ".owner"
+	for _, other := range []string{earlier, "", "0123456789abcdefghijkl", "0123456789abcdefghij=l.x"} {
+		require.Equal(t, lease.Unmarked, token.MarkOf(other), other)
+	}
 }

@@ -54,7 +54,7 @@ type trial struct {
 
 func (n *server) trials(name string) []trial {
 	const ttl = 2 * time.Second
-	keys, value := []string{n.key}, token.New(n.locker.Lock.Owner)
+	keys, value := []string{n.key}, token.New(n.locker.Lock.Owner, lease.Unmarked)
 	fencing := scripts.Fencing{Least: 1, TTL: ttl}
 	share := scripts.Share(n.key, value, ttl)
 	share.Bare = nil // It would hide that the key of waiting writers is forbidden.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/token"
@@ -126,7 +127,7 @@ func (a *Admin) breakReaders(ctx context.Context, key string, s *Status) error {
 		nodes = nodes[len(page):]
 	}
 	// Nobody has this token, so its release only wakes a waiter if the key is free.
-	woken := a.release(ctx, key, token.New(a.locker.Lock.Owner), s.Name)
+	woken := a.release(ctx, key, token.New(a.locker.Lock.Owner, lease.Unmarked), s.Name)
 	if err := cmp.Or(a.requireQuorum(failed, "break", s.Name), woken); err != nil {
 		return err
 	}

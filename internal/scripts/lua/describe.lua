@@ -1,8 +1,9 @@
--- describe: what a refusal says about the value of a key: 1 if readers hold it, the label in a token
--- of this library, or else false. The acquire and share scripts begin with this function.
+-- describe: what a refusal says about the value of a key: 1 if readers hold it, the end of a token of
+-- this library, or else false. That end is the character with the mark, the dot and the label.
+-- The acquire and share scripts begin with this function.
 
 local function describe(holder)
   if string.find(holder, SHARED_MARKER, 1, true) == 1 then return 1 end
   local _, dot = string.find(holder, '^[%w_-]+%.')
-  return dot == 23 and #holder <= 151 and string.sub(holder, 24)
+  return dot == 23 and #holder <= 151 and string.sub(holder, 22)
 end

@@ -329,7 +329,7 @@ func (s *Store) acquire(keys, args []string) any {
 	return int64(fence)
 }
 
-// describe returns 1 for the marker of readers, the label in a token, or nil.
+// describe returns 1 for the marker of readers, the end of a token from its mark on, or nil.
 func describe(token string) any {
 	if scripts.IsShared(token) {
 		return int64(1)
@@ -338,7 +338,7 @@ func describe(token string) any {
 	if !found || len(random) != 22 || len(label) > 128 || strings.Trim(random, base64url) != "" {
 		return nil
 	}
-	return []byte(label)
+	return []byte(token[len(random)-1:])
 }
 
 const base64url = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"

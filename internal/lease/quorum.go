@@ -1,0 +1,140 @@
+package lease
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// MaxNodes is a constant so that a Lease is one comparable value: tests can store and compare every
+// state. It has room for two lists of five.
+const MaxNodes = 10
+
+// Set is a set of nodes, one bit each.
+type Set uint16
+
+// Everywhere is the set of all nodes.
+const Everywhere Set = 1<<MaxNodes - 1
+
+// First returns the set of the first n nodes.
+func First(n int) Set { return 1<<n - 1 }
+
+// Has reports whether a node is in the set.
+func (s Set) Has(node int) bool { return s&(1<<node) != 0 }
+
+// Len returns how many nodes are in the set.
+func (s Set) Len() int { return bits.OnesCount16(uint16(s)) }
+
+// All yields the nodes in the set, for range.
+func (s Set) All(yield func(node int) bool) {
+	for ; s != 0; s &= s - 1 { // without its first node
+		if !yield(bits.TrailingZeros16(uint16(s))) {
+			return
+		}
+	}
+}
+
+// MostOf reports whether the set has a majority of a list. Nothing is a majority of an empty list.
+func (s Set) MostOf(list Set) bool { return (s & list).Len() >= Quorum(list.Len()) }
+
+// Quorum returns how many of n nodes make a majority: ⌊n/2⌋+1. n counts the nodes
+// that are configured, reachable or not; any two majorities share a node.
+func Quorum(n int) int { return n/2 + 1 }
+
+// Lists are the nodes of a client. Previous is empty unless the client is moving from one list to
+// another, and then a node may be in both. Together they are the first [Lists.Size] nodes.
+//
+// A quorum is a majority of each list, as in Raft's joint consensus. So a client that is moving
+// excludes those that have only the previous list, and those that have only the current one.
+type Lists struct{ Current, Previous Set }
+
+// Size returns the number of nodes.
+func (l Lists) Size() int { return bits.Len16(uint16(l.Current | l.Previous)) }
+
+// Moving reports whether there are two lists.
+func (l Lists) Moving() bool { return l.Previous != 0 }
+
+// All yields the one or two lists, for range.
+func (l Lists) All(yield func(Set) bool) {
+	if yield(l.Current) && l.Moving() {
+		yield(l.Previous)
+	}
+}
+
+// Quorum reports whether the nodes are a majority of each list.
+func (l Lists) Quorum(nodes Set) bool {
+	return nodes.MostOf(l.Current) && (!l.Moving() || nodes.MostOf(l.Previous))
+}
+
+// Either reports whether the nodes are a majority of some list, which is a quorum for the clients
+// that have only that list.
+func (l Lists) Either(nodes Set) bool { return nodes.MostOf(l.Current) || nodes.MostOf(l.Previous) }
+
+// Reached returns the largest value that a quorum has reached, given the value of each node.
+func (l Lists) Reached(values *[MaxNodes]time.Duration) time.Duration {
+	if !l.Moving() {
+		return l.Current.Reached(values)
+	}
+	return min(l.Current.Reached(values), l.Previous.Reached(values))
+}
+
+// Reached returns the largest value that a majority of the set has reached.
+func (s Set) Reached(values *[MaxNodes]time.Duration) time.Duration {
+	sorted := make([]time.Duration, 0, MaxNodes)
+	for node := range s.All {
+		sorted = append(sorted, values[node])
+	}
+	slices.Sort(sorted)
+	return sorted[len(sorted)-Quorum(len(sorted))]
+}
+
+// together reports whether some list has both nodes.
+func (l Lists) together(a, b int) bool {
+	return l.Current.Has(a) && l.Current.Has(b) || l.Previous.Has(a) && l.Previous.Has(b)
+}
+
+// A Mark tells other clients what quorum the maker of a token needs. It is the length of that
+// client's only list, or one of the constants. It fits into four bits.
+type Mark uint8
+
+// The marks that are no lengths.
+const (
+	Unmarked Mark = 0  // an earlier version or another library has made the token
+	Mover    Mark = 15 // its client has two lists
+)
+
+// Mark returns the mark of this client's tokens.
+func (l Lists) Mark() Mark {
+	if l.Moving() {
+		return Mover
+	}
+	return Mark(l.Current.Len())
+}
+
+// Won returns the lists in which a token with the mark has the quorum that its own client needs, if
+// it is on these nodes. It returns false if there are none, as for a failed attempt. The token of a
+// mover has not won with one list, and neither has that of a client with the other list.
+func (l Lists) Won(mark Mark, on Set) (Lists, bool) {
+	if l.Quorum(on) {
+		return l, true
+	}
+	for list := range l.All {
+		if on.MostOf(list) && (mark == Unmarked || int(mark) == list.Len()) {
+			return Lists{Current: list}, true
+		}
+	}
+	return Lists{}, false
+}
+
+// Conflicts reports whether the mark proves that its client and this one can hold a lock at the same
+// time. Even if one list is a part of the other, the longer one has room for a majority of each.
+// That is so for any two odd lengths that differ.
+func (l Lists) Conflicts(mark Mark) bool {
+	theirs := int(mark)
+	for list := range l.All {
+		if ours := list.Len(); Quorum(ours)+Quorum(theirs) > max(ours, theirs) {
+			return false
+		}
+	}
+	return mark != Unmarked && theirs < MaxNodes
+}

@@ -1,0 +1,154 @@
+package node
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// This file has what a Locker needs while it moves from one list of nodes to another.
+
+// A place is where a node keeps its keys, as far as its configuration tells.
+type place struct {
+	server string // empty if nothing tells
+	keys   keyspace
+}
+
+// A keyspace tells the locks on one server apart.
+type keyspace struct {
+	database int
+	prefix   string
+}
+
+// placeholder matches what releases of the go-redis adapter without [guide.Guide.Target] call any
+// failover client. A program may combine one of them with this version.
+var placeholder = regexp.MustCompile(`^master-\d+:6379$`)
+
+func placeOf(c pool.Config) place {
+	a, _ := pool.ParseAddress(c.Address) // New reports the error, and a redigo pool has no address.
+	p := place{guide.Of(&c).Target, keyspace{a.Database, c.KeyPrefix}}
+	switch {
+	case p.server != "":
+	case c.Redigo != nil:
+		p.server = fmt.Sprintf("%p", c.Redigo)
+	case c.Moved == nil || !placeholder.MatchString(a.Endpoint):
+		p.server = a.Network + ":" + a.Endpoint + "/" + a.MasterName
+	}
+	return p
+}
+
+// Join returns the nodes of two lists: those of the current one, and then the others. A node with the
+// same place in both is one node. It is reached as the current list says, and has the guards of both.
+func Join(current, previous []pool.Config) ([]pool.Config, lease.Lists) {
+	all, lists := slices.Clone(current), lease.Lists{Current: lease.First(len(current))}
+	for _, old := range previous {
+		at := placeOf(old)
+		i := slices.IndexFunc(current, func(c pool.Config) bool { return at.server != "" && placeOf(c) == at })
+		if i < 0 {
+			i, all = len(all), append(all, old)
+		}
+		all[i].RestartGuard = max(all[i].RestartGuard, old.RestartGuard)
+		all[i].FailoverGuard = max(all[i].FailoverGuard, old.FailoverGuard)
+		lists.Previous |= 1 << i
+	}
+	if lists.Previous == lists.Current {
+		lists.Previous = 0
+	}
+	return all, lists
+}
+
+// previous is a node that only the previous list has. It is given keys with the current prefix, and
+// keeps them with that of its own list.
+type previous struct {
+	Node
+	from, to string
+	twins    []Node // the nodes that only the current list has, in the same keyspace
+}
+
+// AddPrevious adds a node that only the previous list has. configs is the result of [Join], and
+// all nodes before this one have been added.
+func (s *Set) AddPrevious(n Node, configs []pool.Config) {
+	own := placeOf(configs[len(s.Nodes)]).keys
+	p := &previous{Node: n, from: s.KeyPrefix, to: own.prefix}
+	for i := range (s.Lists.Current &^ s.Lists.Previous).All {
+		if placeOf(configs[i]).keys == own {
+			p.twins = append(p.twins, s.Nodes[i])
+		}
+	}
+	s.Nodes = append(s.Nodes, p)
+}
+
+// previousSuffix tells a node from one of the current list that has the same address.
+const previousSuffix = " (previous)"
+
+func (n *previous) Name() string { return n.Node.Name() + previousSuffix }
+
+func (n *previous) Stat() pool.Stat {
+	stat := n.Node.Stat()
+	stat.Addr += previousSuffix
+	return stat
+}
+
+func (n *previous) key(key string) string        { return n.to + strings.TrimPrefix(key, n.from) }
+func (n *previous) Server(key string) *pool.Pool { return n.Node.Server(n.key(key)) }
+
+func (n *previous) Route(key string) Route {
+	route := n.Node.Route(n.key(key))
+	if n.from == n.to {
+		return route
+	}
+	return renamingRoute{route, n}
+}
+
+type renamingRoute struct {
+	Route
+	node *previous
+}
+
+func (r renamingRoute) Start(c pool.Call)         { r.Route.Start(r.renamed(c)) }
+func (r renamingRoute) Enqueue(c pool.Call) error { return r.Route.Enqueue(r.renamed(c)) }
+
+func (r renamingRoute) renamed(c pool.Call) pool.Call {
+	c.Script = c.Script.WithPrefix(r.node.from, r.node.to)
+	return c
+}
+
+// KeyAt returns the name that a key has on a node.
+func (s *Set) KeyAt(node int, key string) string {
+	if n, ok := s.Nodes[node].(*previous); ok {
+		return n.key(key)
+	}
+	return key
+}
+
+// IsTwin reports whether a node of the previous list, which has reached a server, has the very keys
+// of a node of the current list. Each command then runs twice. That is safe, but it makes
+// releases and fencing fail.
+func (s *Set) IsTwin(node int, key string, server uint64) bool {
+	n, ok := s.Nodes[node].(*previous)
+	return ok && server != 0 && slices.ContainsFunc(n.twins, func(twin Node) bool { return twin.Server(key).Stat().Identity.Server == server })
+}
+
+// Part returns one of s.Lists as the clients see it that have no other list: with its own key prefix
+// and guards. It uses the same connections, and has no Locks.
+func (s *Set) Part(list lease.Set) *Set {
+	c := *s.Locker
+	if list != s.Lists.Current {
+		c.KeyPrefix, c.Node.RestartGuard, c.Node.FailoverGuard = c.Previous.KeyPrefix, c.Previous.Node.RestartGuard, c.Previous.Node.FailoverGuard
+	}
+	c.Previous = nil
+	part := &Set{Locker: &c, Lists: lease.Lists{Current: lease.First(list.Len())}, Ops: s.Ops}
+	for i := range list.All {
+		n := s.Nodes[i]
+		if p, ok := n.(*previous); ok {
+			n = &previous{Node: p.Node}
+		}
+		part.Nodes = append(part.Nodes, n)
+	}
+	return part
+}

@@ -1,0 +1,88 @@
+package redlock
+
+import (
+	"errors"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// WithPrevious lets you change the nodes, the database, the key prefix or the guards while programs
+// run. The Locker excludes the clients that still have the settings of previous, and those that have
+// only its own. For that, each lock needs a majority of the previous nodes and a majority of its own.
+//
+// Deploy this option everywhere. When the last earlier process has ended, and so have its locks,
+// minimum holds and windows, deploy again without the option. To roll back, take the same steps in reverse.
+//
+// Make previous as the earlier processes do. Its nodes, key prefix and guards are copied, with the
+// credentials and dialers of the nodes. It is not used and need not connect, so you may close it at once.
+// Write a server that is in both lists with the same address. That address must lead to the same
+// server with the dialers of both. The two lists may have ten nodes between them.
+//
+// See https://github.com/redquorum/go-redlock/blob/main/docs/operations.md#changing-the-nodes-or-the-key-prefix.
+func WithPrevious(previous *Locker) Option {
+	return config.Func(func(c *config.Locker) {
+		if previous == nil || previous.config == nil {
+			c.RefuseIf(true, "WithPrevious(nil): no Locker")
+			return
+		}
+		c.Previous = previous.config
+		c.RefuseIf(c.Previous.Previous != nil, "WithPrevious: that Locker has previous settings itself; finish one move before the next")
+	})
+}
+
+// joinPrevious sets the Locker's lists, and returns the nodes of both.
+func (l *Locker) joinPrevious(list []pool.Config) ([]pool.Config, error) {
+	c, old := l.config, l.config.Previous
+	if old == nil {
+		l.set.Lists.Current = lease.First(len(list))
+		return list, nil
+	}
+	all, lists := node.Join(list, old.Nodes())
+	sameGuards := c.Node.RestartGuard == old.Node.RestartGuard && c.Node.FailoverGuard == old.Node.FailoverGuard
+	switch {
+	case len(all) > lease.MaxNodes:
+		return nil, config.Errorf("WithPrevious: the two lists have %d nodes, which is more than %d; move in two steps", len(all), lease.MaxNodes)
+	case !lists.Moving() && sameGuards:
+		return nil, config.Errorf("WithPrevious: the nodes, the key prefix and the guards are the same as before")
+	}
+	l.set.Lists = lists
+	return all, nil
+}
+
+// addPrevious makes the nodes that only the previous list has.
+func (l *Locker) addPrevious(all []pool.Config) error {
+	var claims node.Claims // These are not the current list's: one cluster can be both lists, with two prefixes.
+	for i := len(l.set.Nodes); i < len(all); i++ {
+		n, err := node.New(l.nodeConfig(i, all[i]), &claims)
+		if err != nil {
+			return config.Errorf("WithPrevious: %v", err)
+		}
+		l.set.AddPrevious(n, all)
+	}
+	return nil
+}
+
+// errTwin is the vote of a node for which [node.Set.IsTwin] holds.
+var errTwin = errors.New("the new list has this server under another address: write it alike in both")
+
+// compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
+func (k *Lock) compareLists(holder scripts.Acquired) {
+	l, mark := k.locker, token.MarkIn(holder.Mark)
+	if !l.set.Lists.Conflicts(mark) {
+		return
+	}
+	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark)}
+	if token.CheckOwner(holder.Owner) == nil {
+		e.Owner = holder.Owner
+	}
+	l.logMismatch.Do(func() {
+		l.log.Error("a holder has another number of nodes, so a lock can have two holders; give all clients the same list",
+			"names", e.Names, "owner", e.Owner, "theirs", e.Theirs, "ours", e.Ours)
+	})
+	l.notify(k.caller, e)
+}
