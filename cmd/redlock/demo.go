@@ -30,7 +30,7 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 			if operands := after.operands(c); len(operands) > 0 {
 				return usage("demo: unexpected argument %s", quoteArgument(operands[0]))
 			}
-			options := demo.Options{Nodes: nodes(c), Duration: c.Duration("duration"), Out: c.Root().Writer}
+			options := demo.Options{Nodes: nodes(c, flagNodes), Duration: c.Duration("duration"), Out: c.Root().Writer}
 			if options.Duration < minDemo || options.Duration > maxDemo {
 				return usage("demo: duration of %v: want %v to %v", options.Duration, minDemo, maxDemo)
 			}

@@ -104,7 +104,9 @@ func TestAFailedReleaseIsReported(t *testing.T) {
 func TestThePasswordFileIsReadAgainHoweverItWasSaved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	require.NoError(t, os.WriteFile(path, []byte("old"), 0o600))
-	credentials, err := fileCredentials(t.Context(), "ann", path, slog.New(slog.DiscardHandler), nil)
+	c := &cli.Command{Flags: nodeFlags(), Writer: io.Discard}
+	require.NoError(t, c.Run(t.Context(), []string{"redlock", "--user", "ann", "--password-file", path}))
+	credentials, err := fileCredentials(t.Context(), listFlags{Command: c}, slog.New(slog.DiscardHandler), nil)
 	require.NoError(t, err)
 	for _, test := range []struct{ saved, want string }{
 		{"a b \n", "a b "},
@@ -145,7 +147,7 @@ func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
 	old := saveCertificate(t, path)
 	c := &cli.Command{Flags: nodeFlags(), Writer: io.Discard}
 	require.NoError(t, c.Run(t.Context(), []string{"redlock", "--tls-ca", path, "--tls-cert", path}))
-	config, err := tlsConfig(t.Context(), c, slog.Default())
+	config, err := tlsConfig(t.Context(), listFlags{Command: c}, slog.Default())
 	require.NoError(t, err)
 	verify := func(name string, chain ...*x509.Certificate) error {
 		return config.VerifyConnection(tls.ConnectionState{ServerName: name, PeerCertificates: chain})

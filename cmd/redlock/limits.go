@@ -2,8 +2,6 @@ package main
 
 import (
 	"strings"
-
-	"github.com/urfave/cli/v3"
 )
 
 // The limits of input are far above real use. The package comment states them.
@@ -15,10 +13,10 @@ const (
 )
 
 // checkNameFlags refuses names that are too long among the flags that the library does not check.
-func checkNameFlags(c *cli.Command) error {
+func checkNameFlags(c listFlags) error {
 	for _, flag := range []string{flagUser, flagTLSServerName} {
-		if len(c.String(flag)) > maxName {
-			return usage("--%s: longer than %d bytes", flag, maxName)
+		if len(c.value(flag)) > maxName {
+			return usage("--%s: longer than %d bytes", c.name(flag), maxName)
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ var (
 		"WithTTL": "ttl", "WithMinHold": "min-hold", "WithMaxHold": "max-hold", "WithMaxWait": "wait",
 		"WithOwner": "owner", "WithOutageTolerance": "outage-tolerance", "WithInterval": "every",
 		"WithStuckAfter": "stuck", "WithKeyPrefix": flagKeyPrefix, "WithNodeTimeout": flagNodeTimeout,
-		"WithRestartGuard": flagRestartGuard, "WithFailoverGuard": flagFailoverGuard,
+		"WithRestartGuard": flagRestartGuard, "WithFailoverGuard": flagFailoverGuard, "WithPrevious": flagPreviousNodes,
 	}
 	singleDash = regexp.MustCompile(`for flag -(\w[\w-]+)`)
 	// echoedAddress matches the errors in which the flag parser repeats what may be an address.

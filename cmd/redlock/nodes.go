@@ -29,14 +29,12 @@ const (
 	flagTLSInsecure   = "tls-insecure"
 	flagPasswordFile  = "password-file"
 	flagUser          = "user"
-
-	envKeyPrefix = "REDLOCK_KEY_PREFIX"
 )
 
 // nodeFlags are what says which nodes there are and how to reach them, with
 // the same meaning for every subcommand.
 func nodeFlags() []cli.Flag {
-	return []cli.Flag{
+	return append([]cli.Flag{
 		&cli.StringSliceFlag{
 			Name:    flagNodes,
 			Usage:   "the nodes, comma separated: host:port, redis://[[user]:password@]host, rediss:// (TLS), unix://, redis+sentinel:// or redis+cluster://",
@@ -47,7 +45,7 @@ func nodeFlags() []cli.Flag {
 			Value: redlock.DefaultNodeTimeout, Sources: cli.EnvVars("REDLOCK_NODE_TIMEOUT"),
 		},
 		&cli.StringFlag{
-			Name: flagKeyPrefix, Usage: "the key of a lock is this prefix and its name; all clients must use the same [$" + envKeyPrefix + "]",
+			Name: flagKeyPrefix, Usage: "the key of a lock is this prefix and its name; all clients must use the same [$" + variableOf(flagKeyPrefix) + "]",
 		},
 		&durationFlag{
 			Name: flagRestartGuard, Usage: "the longest TTL or minimum hold of any client; after a restart, a node grants no locks for 1.25 times as long",
@@ -84,12 +82,12 @@ func nodeFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name: flagUser, Usage: "the ACL user whose password is in --password-file", Sources: cli.EnvVars("REDLOCK_USER"),
 		},
-	}
+	}, previousFlags()...)
 }
 
 // nodes returns the lists of nodes as they were typed, without empty ones. The library splits them.
-func nodes(c *cli.Command) []string {
-	return slices.DeleteFunc(slices.Clone(c.StringSlice(flagNodes)), func(list string) bool {
+func nodes(c *cli.Command, flag string) []string {
+	return slices.DeleteFunc(slices.Clone(c.StringSlice(flag)), func(list string) bool {
 		return strings.TrimSpace(strings.ReplaceAll(list, ",", "")) == ""
 	})
 }
@@ -124,10 +122,26 @@ func withAdmin(action func(context.Context, *cli.Command, *admin.Admin) error) c
 // until ctx ends.
 func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]string, []redlock.Option, error) {
 	warnOfMisspeltVariables(c)
+	addrs, own, err := listFlags{Command: c}.options(ctx, log)
+	if err != nil {
+		return nil, nil, err
+	}
+	previous, err := previousOptions(ctx, c, log)
+	return addrs, slices.Concat(opts, own, previous), err
+}
+
+// listFlags reads the flags that describe one list of nodes.
+type listFlags struct {
+	*cli.Command
+	previous bool // the list is the one from which the command is moving
+}
+
+// options returns the nodes of the list, and how to reach them.
+func (c listFlags) options(ctx context.Context, log *slog.Logger) ([]string, []redlock.Option, error) {
 	if err := checkNameFlags(c); err != nil {
 		return nil, nil, err
 	}
-	addrs, err := pool.SplitAddresses(nodes(c)...)
+	addrs, err := pool.SplitAddresses(nodes(c.Command, c.name(flagNodes))...)
 	if err != nil {
 		return nil, nil, usage("%w", err)
 	}
@@ -140,27 +154,27 @@ func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []r
 			return nil, nil, usage("node %d: %w", i+1, err)
 		}
 	}
-	prefix, err := keyPrefix(c)
+	prefix, err := keyPrefix(c.Command, c.name(flagKeyPrefix))
 	if err != nil {
 		return nil, nil, err
 	}
-	if path := c.String(flagPasswordFile); path != "" {
-		credentials, err := fileCredentials(ctx, strings.TrimSpace(c.String(flagUser)), path, log, parsed)
+	opts := []redlock.Option{
+		redlock.WithLogger(log),
+		redlock.WithNodeTimeout(c.Duration(flagNodeTimeout)),
+		redlock.WithKeyPrefix(prefix),
+		redlock.WithRestartGuard(c.Duration(c.name(flagRestartGuard))),
+		redlock.WithFailoverGuard(c.Duration(c.name(flagFailoverGuard))),
+	}
+	if user := c.value(flagUser); c.value(flagPasswordFile) != "" {
+		credentials, err := fileCredentials(ctx, c, log, parsed)
 		if err != nil {
 			return nil, nil, err
 		}
 		opts = append(opts, redlock.WithCredentials(credentials))
-	} else if user := c.String(flagUser); user != "" && !slices.ContainsFunc(parsed, func(a pool.Address) bool { return a.User == user }) {
+	} else if user != "" && !slices.ContainsFunc(parsed, func(a pool.Address) bool { return a.User == user }) {
 		// A script may set REDLOCK_USER only to build its URLs, which is no mistake.
-		return nil, nil, usage("--%s needs --%s", flagUser, flagPasswordFile)
+		return nil, nil, usage("--%s needs --%s", c.name(flagUser), c.name(flagPasswordFile))
 	}
-	opts = append(opts,
-		redlock.WithLogger(log),
-		redlock.WithNodeTimeout(c.Duration(flagNodeTimeout)),
-		redlock.WithKeyPrefix(prefix),
-		redlock.WithRestartGuard(c.Duration(flagRestartGuard)),
-		redlock.WithFailoverGuard(c.Duration(flagFailoverGuard)),
-	)
 	config, err := tlsConfig(ctx, c, log)
 	if config != nil {
 		opts = append(opts, redlock.WithTLSConfig(config))
@@ -168,17 +182,20 @@ func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []r
 	return addrs, opts, err
 }
 
+// value returns the text of a flag for the list.
+func (c listFlags) value(flag string) string { return c.String(c.name(flag)) }
+
 // keyPrefix returns the flag as it is, or else the variable. Environment files leave stray
 // characters in variables. Either keeping or trimming them could select other keys than the other
 // clients use, and give a lock two holders, so they are refused.
-func keyPrefix(c *cli.Command) (string, error) {
-	if c.IsSet(flagKeyPrefix) {
-		return c.String(flagKeyPrefix), nil
+func keyPrefix(c *cli.Command, flag string) (string, error) {
+	if c.IsSet(flag) {
+		return c.String(flag), nil
 	}
-	prefix := os.Getenv(envKeyPrefix)
+	prefix := os.Getenv(variableOf(flag))
 	if prefix != trimStray(prefix) {
 		return "", usage("%s is %+q, with a space, quotes or an invisible character at one end; remove that, or use --%s if it is meant",
-			envKeyPrefix, prefix, flagKeyPrefix)
+			variableOf(flag), prefix, flag)
 	}
 	return prefix, nil
 }
@@ -191,12 +208,13 @@ func trimStray(text string) string {
 }
 
 // fileCredentials combines a user with the password in a file.
-func fileCredentials(ctx context.Context, user, path string, log *slog.Logger, addrs []pool.Address) (pool.CredentialsFunc, error) {
+func fileCredentials(ctx context.Context, c listFlags, log *slog.Logger, addrs []pool.Address) (pool.CredentialsFunc, error) {
+	user, flag := strings.TrimSpace(c.value(flagUser)), c.name(flagPasswordFile)
 	if slices.ContainsFunc(addrs, func(a pool.Address) bool { return a.Password() != "" }) {
-		return nil, usage("--%s: an address has credentials, too; remove them, and name a user with --%s", flagPasswordFile, flagUser)
+		return nil, usage("--%s: an address has credentials, too; remove them, and name a user with --%s", flag, c.name(flagUser))
 	}
-	read := fileReader(flagPasswordFile, path, maxPasswordFile)
-	password, err := reloading(ctx, log, "--"+flagPasswordFile, func() (string, error) {
+	read := fileReader(flag, c.String(flag), maxPasswordFile)
+	password, err := reloading(ctx, log, "--"+flag, func() (string, error) {
 		data, err := read()
 		if err != nil {
 			return "", err

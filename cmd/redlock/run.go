@@ -162,7 +162,7 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 		return r, err
 	}
 	warnOfMisreadNames(r.warnings, r.names)
-	if nodeAmongNames(nodes(c), r.names) {
+	if nodeAmongNames(nodes(c, flagNodes), r.names) || nodeAmongNames(nodes(c, flagPreviousNodes), r.names) {
 		r.warnings.Warn("using only one node, and locking a name that looks like another; put quotes around a list of nodes")
 	}
 	r.child = exec.Command(command[0], command[1:]...)

@@ -10,26 +10,24 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-
-	"github.com/urfave/cli/v3"
 )
 
 // tlsConfig returns nil unless a flag asks for more than rediss:// does.
-func tlsConfig(ctx context.Context, c *cli.Command, log *slog.Logger) (*tls.Config, error) {
-	ca, cert, key := c.String(flagTLSCA), c.String(flagTLSCert), c.String(flagTLSKey)
-	name, insecure := strings.TrimSpace(c.String(flagTLSServerName)), c.Bool(flagTLSInsecure)
+func tlsConfig(ctx context.Context, c listFlags, log *slog.Logger) (*tls.Config, error) {
+	ca, cert, key := c.value(flagTLSCA), c.value(flagTLSCert), c.value(flagTLSKey)
+	name, insecure := strings.TrimSpace(c.value(flagTLSServerName)), c.Bool(c.name(flagTLSInsecure))
 	switch {
 	case cmp.Or(ca, cert, key, name) == "" && !insecure:
 		return nil, nil //nolint:nilnil // no configuration is a valid one
 	case insecure && ca != "":
-		return nil, usage("--%s would ignore --%s: give only one", flagTLSInsecure, flagTLSCA)
+		return nil, usage("--%s would ignore --%s: give only one", c.name(flagTLSInsecure), c.name(flagTLSCA))
 	case key != "" && cert == "":
-		return nil, usage("--%s needs --%s", flagTLSKey, flagTLSCert)
+		return nil, usage("--%s needs --%s", c.name(flagTLSKey), c.name(flagTLSCert))
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 	config.InsecureSkipVerify = insecure
 	if ca != "" {
-		roots, err := reloading(ctx, log, "--"+flagTLSCA, rootsLoader(ca))
+		roots, err := reloading(ctx, log, "--"+c.name(flagTLSCA), rootsLoader(c))
 		if err != nil {
 			return nil, err
 		}
@@ -39,7 +37,7 @@ func tlsConfig(ctx context.Context, c *cli.Command, log *slog.Logger) (*tls.Conf
 		}
 	}
 	if cert != "" {
-		current, err := reloading(ctx, log, "--"+flagTLSCert+" and --"+flagTLSKey, keyPairLoader(cert, key))
+		current, err := reloading(ctx, log, "--"+c.name(flagTLSCert)+" and --"+c.name(flagTLSKey), keyPairLoader(c))
 		if err != nil {
 			return nil, err
 		}
@@ -68,8 +66,9 @@ func verifyServer(chain []*x509.Certificate, name string, roots *x509.CertPool) 
 	return nil
 }
 
-func rootsLoader(path string) func() (*x509.CertPool, error) {
-	read := fileReader(flagTLSCA, path, maxTLSFile)
+func rootsLoader(c listFlags) func() (*x509.CertPool, error) {
+	flag, path := c.name(flagTLSCA), c.value(flagTLSCA)
+	read := fileReader(flag, path, maxTLSFile)
 	return func() (*x509.CertPool, error) {
 		data, err := read()
 		if err != nil {
@@ -79,18 +78,20 @@ func rootsLoader(path string) func() (*x509.CertPool, error) {
 		if cert, err := x509.ParseCertificate(data); err == nil {
 			roots.AddCert(cert)
 		} else if !roots.AppendCertsFromPEM(cleanPEM(data)) {
-			return nil, fmt.Errorf("--%s: no certificate in %s: want PEM or DER", flagTLSCA, path)
+			return nil, fmt.Errorf("--%s: no certificate in %s: want PEM or DER", flag, path)
 		}
 		return roots, nil
 	}
 }
 
-// keyPairLoader looks for the key in the certificate's file if keyPath is empty.
-func keyPairLoader(certPath, keyPath string) func() (*tls.Certificate, error) {
-	readCert := fileReader(flagTLSCert, certPath, maxTLSFile)
+// keyPairLoader looks for the key in the certificate's file if it has none of its own.
+func keyPairLoader(c listFlags) func() (*tls.Certificate, error) {
+	certFlag, keyFlag := c.name(flagTLSCert), c.name(flagTLSKey)
+	certPath, keyPath := c.String(certFlag), c.String(keyFlag)
+	readCert := fileReader(certFlag, certPath, maxTLSFile)
 	readKey := readCert
 	if keyPath != "" {
-		readKey = fileReader(flagTLSKey, keyPath, maxTLSFile)
+		readKey = fileReader(keyFlag, keyPath, maxTLSFile)
 	}
 	return func() (*tls.Certificate, error) {
 		cert, err := readCert()
@@ -109,8 +110,8 @@ func keyPairLoader(certPath, keyPath string) func() (*tls.Certificate, error) {
 		case bytes.Contains(key, []byte("ENCRYPTED")):
 			err = errors.New("the private key is encrypted; remove its passphrase with openssl pkey")
 		case keyPath == "" && !bytes.Contains(key, []byte("PRIVATE KEY")):
-			err = fmt.Errorf("the certificate's file has no private key in PEM, and --%s is missing", flagTLSKey)
+			err = fmt.Errorf("the certificate's file has no private key in PEM, and --%s is missing", keyFlag)
 		}
-		return nil, fmt.Errorf("--%s and --%s: %w", flagTLSCert, flagTLSKey, err)
+		return nil, fmt.Errorf("--%s and --%s: %w", certFlag, keyFlag, err)
 	}
 }

@@ -45,7 +45,7 @@ func flagsMeantBy(name string) []string {
 	for _, f := range nodeFlags() {
 		flag := f.Names()[0]
 		known := wordsOf(variableOf(flag))
-		typos := len(strings.Join(known[1:], "")) / 4
+		typos := len(strings.Join(wordsOf(strings.TrimPrefix(flag, previous)), "")) / 4
 		isGuard := flag == flagRestartGuard || flag == flagFailoverGuard
 		if withinTypos(strings.Join(words, ""), strings.Join(known, ""), typos) ||
 			isGuard && len(words) > 1 && words[0] == known[0] && (containsAll(known, words) || containsAll(words, known)) {

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/internal/errtext"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// Each flag that describes a list of nodes has a companion for the previous list, whose name begins
+// with this. The previous list has the current settings, except for the companions that are given.
+const previous = "previous-"
+
+const flagPreviousNodes = previous + flagNodes
+
+// previousFlags returns --previous-nodes and its companions. The help for the first covers all of them.
+func previousFlags() []cli.Flag {
+	source := func(flag string) cli.ValueSourceChain { return cli.EnvVars(variableOf(previous + flag)) }
+	flags := []cli.Flag{
+		&cli.StringSliceFlag{
+			Name: flagPreviousNodes, Sources: source(flagNodes),
+			Usage: "during a move: the nodes that other clients may still use, of which a lock needs a majority, too; " +
+				"give what else differs there as --previous-key-prefix, --previous-failover-guard, --previous-tls-ca and so on",
+		},
+		&cli.StringFlag{Name: previous + flagKeyPrefix, Hidden: true}, // keyPrefix reads its variable
+		&cli.BoolFlag{Name: previous + flagTLSInsecure, Sources: source(flagTLSInsecure), Hidden: true},
+	}
+	for _, flag := range []string{flagRestartGuard, flagFailoverGuard} {
+		flags = append(flags, &durationFlag{Name: previous + flag, Sources: source(flag), Hidden: true})
+	}
+	for _, flag := range []string{flagTLSCA, flagTLSCert, flagTLSKey, flagTLSServerName, flagPasswordFile, flagUser} {
+		flags = append(flags, &cli.StringFlag{Name: previous + flag, Sources: source(flag), Hidden: true})
+	}
+	return flags
+}
+
+// name returns the flag from which the list takes a setting. An empty variable counts as given,
+// since the previous list may lack a key prefix, a password or TLS that the current one has.
+func (c listFlags) name(flag string) string {
+	if _, inEnvironment := os.LookupEnv(variableOf(previous + flag)); c.previous && (inEnvironment || c.IsSet(previous+flag)) {
+		return previous + flag
+	}
+	return flag
+}
+
+// previousOptions returns the option for a move, or none.
+func previousOptions(ctx context.Context, c *cli.Command, log *slog.Logger) ([]redlock.Option, error) {
+	if len(nodes(c, flagPreviousNodes)) == 0 {
+		// A command that ignored this prefix would run beside the holders that still use it.
+		if flag := previous + flagKeyPrefix; c.IsSet(flag) || os.Getenv(variableOf(flag)) != "" {
+			return nil, usage("--%s needs --%s, even if the nodes stay the same; after the move, remove both", flag, flagPreviousNodes)
+		}
+		return nil, nil
+	}
+	addrs, opts, err := listFlags{Command: c, previous: true}.options(ctx, log)
+	if err != nil {
+		return nil, fmt.Errorf("--%s: %w", flagPreviousNodes, err)
+	}
+	old, err := redlock.New(addrs, opts...)
+	if err != nil {
+		return nil, errtext.Wrap(err, "--%s: %s", flagPreviousNodes, errtext.Of(err))
+	}
+	return []redlock.Option{redlock.WithPrevious(old)}, old.Close()
+}
