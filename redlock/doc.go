@@ -64,6 +64,7 @@
 //   - [WithFailoverGuard], off: the same for failovers and FLUSHALL, on a replicated Redis
 //   - [WithKeyPrefix], none: what to put before each name to make its key
 //   - [WithTLSConfig] and [WithDialer]: how to connect
+//   - [WithPrevious]: the settings that other clients may still have, while you change them
 //   - [WithCredentials]: ask for the user and the password at each connection
 //
 // For people and tools:
@@ -95,8 +96,8 @@
 //     evicts no keys, and no replica takes its place. It syncs every write to disk, or
 //     all clients use [WithRestartGuard]. With [WithFailoverGuard], replicas may take over.
 //     Without it, servers that take over keys from each other need clocks that agree.
-//  3. All clients have the same list of nodes and the same key prefix. To change the
-//     list, follow the steps for [changing the nodes].
+//  3. All clients have the same list of nodes and the same key prefix. To change
+//     either, use [WithPrevious] and follow the steps for [changing the nodes].
 //
 // Then no two locks on one name are within their validity at the same time, unless both are shared.
 // The network may lose, delay and reorder messages.

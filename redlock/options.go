@@ -220,8 +220,8 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 //
 // On a Redis Cluster the key prefix must have a hash tag, as in WithKeyPrefix("{locks}:"), so that all
 // locks are in one slot. Instead of opening connections, a Locker then asks a majority of the members
-// who owns that slot. Clients with different prefixes do not exclude each other, so to change it, follow
-// https://github.com/redquorum/go-redlock/blob/main/docs/operations.md#changing-the-nodes-or-the-key-prefix.
+// who owns that slot. Clients with different prefixes do not exclude each other, so to change it, use
+// [WithPrevious].
 func WithFailoverGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.FailoverGuard = maxTTL })
 }

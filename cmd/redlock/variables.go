@@ -45,8 +45,9 @@ func flagsMeantBy(name string) []string {
 	for _, f := range nodeFlags() {
 		flag := f.Names()[0]
 		known := wordsOf(variableOf(flag))
-		typos := len(strings.Join(wordsOf(strings.TrimPrefix(flag, previous)), "")) / 4
-		isGuard := flag == flagRestartGuard || flag == flagFailoverGuard
+		setting, ofPrevious := strings.CutPrefix(flag, previous)
+		typos := len(strings.Join(wordsOf(setting), "")) / 4
+		isGuard := (setting == flagRestartGuard || setting == flagFailoverGuard) && ofPrevious == slices.Contains(words, "PREVIOUS")
 		if withinTypos(strings.Join(words, ""), strings.Join(known, ""), typos) ||
 			isGuard && len(words) > 1 && words[0] == known[0] && (containsAll(known, words) || containsAll(words, known)) {
 			flags = append(flags, flag)
