@@ -41,7 +41,7 @@ func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
 func TestEveryVariableIsNamedAfterItsFlagAndResemblesNoOther(t *testing.T) {
 	for _, f := range nodeFlags() {
 		flag := f.Names()[0]
-		assert.Contains(t, append(f.(cli.DocGenerationFlag).GetEnvVars(), variableOf(flagKeyPrefix)), variableOf(flag))
+		assert.Contains(t, append(f.(cli.DocGenerationFlag).GetEnvVars(), variableOf(flagKeyPrefix), variableOf(previous+flagKeyPrefix)), variableOf(flag))
 		assert.Equal(t, []string{flag}, flagsMeantBy(variableOf(flag)))
 	}
 }
