@@ -23,6 +23,10 @@ members behind each node. Each finding says what is wrong, what it endangers, an
 to fix it. The verdict says which accidents the setup survives, and which change would
 help most. Give check the guards and the key prefix that your clients have.
 
+It also reads a sample of the keys, if it may list them, and reports holders that have
+another number of nodes. With previous nodes, it examines both lists, and says whether
+the new one is ready to be used alone.
+
 The exit status is 1 if there are errors, and with --strict also if there are
 warnings. A warning becomes a problem when something else fails.`,
 		Flags: []cli.Flag{
@@ -60,7 +64,7 @@ func reportText(r *admin.Report) string {
 	var t strings.Builder
 	for _, f := range r.Findings {
 		if f.Level == admin.LevelOK {
-			fmt.Fprintf(&t, "%s  %s\n", f.Node, harmless(f.Seen))
+			fmt.Fprintf(&t, "%s  %s\n", nodeLabel(f.Node, f.List), harmless(f.Seen))
 		}
 	}
 	t.WriteString(membersText(r.Members))
@@ -77,7 +81,7 @@ func reportText(r *admin.Report) string {
 			fmt.Fprintf(&t, "\n%s: %s\n", level, f.What)
 			for _, other := range r.Findings[i:] {
 				if same(other) {
-					fmt.Fprintf(&t, "  %s  %s\n", other.Node, harmless(other.Seen))
+					fmt.Fprintf(&t, "  %s  %s\n", nodeLabel(other.Node, other.List), harmless(other.Seen))
 				}
 			}
 			fmt.Fprintf(&t, "  endangers %s\n  to fix it, %s\n", f.Endangers, f.Fix)
@@ -85,7 +89,7 @@ func reportText(r *admin.Report) string {
 	}
 	fmt.Fprintf(&t, "\n%s, %s, %s\n",
 		plural(counts[admin.LevelError], "error"), plural(counts[admin.LevelWarning], "warning"), plural(counts[admin.LevelInfo], "info"))
-	return t.String() + verdictText(&r.Verdict)
+	return t.String() + verdictText(&r.Verdict, r.Move != nil) + moveText(r.Move)
 }
 
 // membersText returns a table for each node that has members.
@@ -102,19 +106,23 @@ func membersText(members []admin.Member) string {
 	return t.String()
 }
 
-func verdictText(v *admin.Verdict) string {
+func verdictText(v *admin.Verdict, moving bool) string {
+	title := "verdict"
+	if moving {
+		title += " for the new list"
+	}
 	failover := string(v.Failover)
 	if v.NoReplicas {
 		failover += " (no node has a replica)"
 	}
 	text := fmt.Sprintf(`
-verdict, if every client has the same guards as this command:
+%s, if every client has the same guards as this command:
   locks are available after the loss of a server  %s
   one holder at a time after a crash and restart  %s
   one holder at a time after a failover           %s
   one holder at a time after FLUSHALL             %s
   one holder at a time when memory is full        %s
-`, v.NodeLoss, v.Restart, failover, v.Flush, v.FullMemory)
+`, title, v.NodeLoss, v.Restart, failover, v.Flush, v.FullMemory)
 	if v.Advice != "" {
 		text += "what would help most: " + v.Advice + "\n"
 	}
@@ -129,6 +137,7 @@ type checkReport struct {
 	Findings []findingReport `json:"findings"`
 	Verdict  verdictReport   `json:"verdict"`
 	Members  []memberReport  `json:"members,omitempty"`
+	Move     *moveReport     `json:"move,omitempty"`
 }
 
 type memberReport struct {
@@ -159,13 +168,15 @@ type findingReport struct {
 	Seen      string `json:"seen"`
 	Endangers string `json:"endangers,omitempty"`
 	Fix       string `json:"fix,omitempty"`
+
+	List admin.NodeList `json:"list,omitempty"`
 }
 
 func describeReport(r *admin.Report) checkReport {
-	report := checkReport{Worst: word(r.Worst()), Verdict: verdictReport(r.Verdict)}
+	report := checkReport{Worst: word(r.Worst()), Verdict: verdictReport(r.Verdict), Move: (*moveReport)(r.Move)}
 	for i := range r.Findings {
 		f := &r.Findings[i]
-		report.Findings = append(report.Findings, findingReport{word(f.Level), f.Node, f.What, f.Seen, f.Endangers, f.Fix})
+		report.Findings = append(report.Findings, findingReport{word(f.Level), f.Node, f.What, f.Seen, f.Endangers, f.Fix, f.List})
 	}
 	for _, m := range r.Members {
 		report.Members = append(report.Members, memberReport(m))

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -69,10 +70,13 @@ func statusText(s *admin.Status) string {
 		fmt.Fprintf(&t, " by %s on %d of %s; TTL: %s", holderText(s), s.HeldOn(),
 			plural(len(s.Nodes), "node"), ttlText(s.TTL))
 	case admin.StateUnknown:
-		fmt.Fprintf(&t, ": too few nodes could say who holds it (%d of %d needed)", s.Quorum, len(s.Nodes))
+		fmt.Fprintf(&t, ": too few nodes could say who holds it (%s needed)", quorumText(s))
 	default: // the nodes say the rest
 	}
 	t.WriteByte('\n')
+	if d := s.NodesDiffer; d != nil {
+		fmt.Fprintf(&t, "warning: %s\n  It may hold the lock whatever these nodes say, and so may another client. Give all clients the same list.\n", differenceText(d))
+	}
 	if s.FencingToken > 0 {
 		fmt.Fprintf(&t, "last fencing token: %d\n", s.FencingToken)
 	}
@@ -81,12 +85,12 @@ func statusText(s *admin.Status) string {
 	}
 	width := 0
 	for i := range s.Nodes {
-		width = max(width, len(s.Nodes[i].Addr))
+		width = max(width, len(nodeLabel(s.Nodes[i].Addr, s.Nodes[i].List)))
 	}
 	holders := numberHolders(s)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		fmt.Fprintf(&t, "  %-*s  ", width, n.Addr)
+		fmt.Fprintf(&t, "  %-*s  ", width, nodeLabel(n.Addr, n.List))
 		switch {
 		case n.Err != nil:
 			t.WriteString(harmless(refusal.Plain(n.Err, n.Addr)))
@@ -103,6 +107,11 @@ func statusText(s *admin.Status) string {
 		t.WriteByte('\n')
 	}
 	return t.String() + readersText(s) + semaphoreText(s)
+}
+
+// differenceText describes a holder that has another number of nodes.
+func differenceText(d *redlock.NodesDiffer) string {
+	return fmt.Sprintf("%s has a list of %s, not %d", ownerText(d.Owner), plural(d.Theirs, "node"), d.Ours)
 }
 
 // numberHolders numbers the tokens from 1: labels need not be unique, and
@@ -170,10 +179,21 @@ type statusReport struct {
 	Nodes        []nodeStatusReport `json:"nodes"`
 	Semaphore    *semaphoreReport   `json:"semaphore,omitempty"`
 	readersReport
+
+	PreviousQuorum int               `json:"previous_quorum,omitempty"`
+	NodesDiffer    *differenceReport `json:"nodes_differ,omitempty"`
+}
+
+// differenceReport is redlock.NodesDiffer in JSON.
+type differenceReport struct {
+	Owner  string `json:"owner"`
+	Theirs int    `json:"theirs"`
+	Ours   int    `json:"ours"`
 }
 
 type nodeStatusReport struct {
-	Node string `json:"node"`
+	Node string         `json:"node"`
+	List admin.NodeList `json:"list,omitempty"`
 	// Holder is 0 if nobody holds the name there, and otherwise a number that
 	// is the same where the token is.
 	Holder       int      `json:"holder"`
@@ -188,12 +208,15 @@ func describeStatus(s *admin.Status) statusReport {
 	r := statusReport{
 		nameReport: describeName(s.Name), State: word(s.State), Owner: s.Owner, TTL: ttlMilliseconds(s.TTL), FencingToken: s.FencingToken,
 		Waiters: s.Waiters, HeldOn: s.HeldOn(), Quorum: s.Quorum, readersReport: describeReaders(s),
-		Semaphore: describeSemaphore(s.Semaphore),
+		Semaphore: describeSemaphore(s.Semaphore), PreviousQuorum: s.PreviousQuorum,
+	}
+	if d := s.NodesDiffer; d != nil {
+		r.NodesDiffer = &differenceReport{Owner: d.Owner, Theirs: d.Theirs, Ours: d.Ours}
 	}
 	numbers := numberHolders(s)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		report := nodeStatusReport{Node: n.Addr, Owner: n.Owner, TTL: ttlMilliseconds(n.TTL), FencingToken: n.FencingToken, ReaderCount: n.ReaderCount}
+		report := nodeStatusReport{Node: n.Addr, List: n.List, Owner: n.Owner, TTL: ttlMilliseconds(n.TTL), FencingToken: n.FencingToken, ReaderCount: n.ReaderCount}
 		if n.Held {
 			report.Holder = numbers[n.Token()]
 		}

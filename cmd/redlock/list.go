@@ -74,5 +74,9 @@ func listLine(s *admin.Status) string {
 	if s.Token() == "" {
 		owner, nodes = "several", ""
 	}
-	return fmt.Sprintf(listFormat+"\n", s.State, nodes, ttl, owner, plain(s.Name))
+	line := fmt.Sprintf(listFormat, s.State, nodes, ttl, owner, plain(s.Name))
+	if d := s.NodesDiffer; d != nil {
+		line += "  (warning: " + differenceText(d) + ", so the lock can have two holders)"
+	}
+	return line + "\n"
 }

@@ -134,8 +134,8 @@ func (s *Set) IsTwin(node int, key string, server uint64) bool {
 	return ok && server != 0 && slices.ContainsFunc(n.twins, func(twin Node) bool { return twin.Server(key).Stat().Identity.Server == server })
 }
 
-// Part returns one of s.Lists as the clients see it that have no other list: with its own key prefix
-// and guards. It uses the same connections, and has no Locks.
+// Part returns one of s.Lists as the clients see it that have no other list: with its own key prefix,
+// guards and node names. It uses the same connections, and has no Locks.
 func (s *Set) Part(list lease.Set) *Set {
 	c := *s.Locker
 	if list != s.Lists.Current {
@@ -146,7 +146,7 @@ func (s *Set) Part(list lease.Set) *Set {
 	for i := range list.All {
 		n := s.Nodes[i]
 		if p, ok := n.(*previous); ok {
-			n = &previous{Node: p.Node}
+			n = p.Node // A wrapper would also hide its kind from [Set.Roster].
 		}
 		part.Nodes = append(part.Nodes, n)
 	}

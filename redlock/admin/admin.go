@@ -12,9 +12,13 @@
 // how long a lock may be held before it counts as stuck.
 //
 // [Admin.Break] takes a lock from a dead holder. [Admin.Check] says whether nodes are fit for locks, and what to fix.
+//
+// With [redlock.WithPrevious], an Admin sees both lists of nodes, and so the locks of clients that
+// have either list or both. Where a method needs a quorum of nodes, it needs a majority of each list.
 package admin
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/redquorum/go-redlock/internal/lease"
@@ -78,7 +82,7 @@ func (a *Admin) ended(ctx context.Context, op string, names ...string) error {
 		return redlock.ErrClosed
 	}
 	if ended := lockctx.Ended(ctx); ended != nil {
-		return &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(len(a.locker.Nodes)), Ended: ended}
+		return &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(a.locker.Lists.Current.Len()), Ended: ended}
 	}
 	return nil
 }
@@ -167,18 +171,26 @@ func (a *Admin) ask(ctx context.Context, call *scripts.Call, read func(reply any
 	return a.requireQuorum(failed, op, names...)
 }
 
-// requireQuorum returns an error unless a quorum of nodes did what it was asked to.
-func (a *Admin) requireQuorum(failed []error, op string, names ...string) error {
-	e := &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(len(failed)), Outcome: redlock.ErrNoQuorum}
-	for node, err := range failed {
+// requireQuorum returns an error unless a quorum of nodes did what it was asked to. The error is
+// about the first list in which too few did.
+func (a *Admin) requireQuorum(failed []error, op string, names ...string) (err error) {
+	for list := range a.locker.Lists.All {
+		err = cmp.Or(err, a.requireMajority(list, failed, op, names...))
+	}
+	return err
+}
+
+func (a *Admin) requireMajority(list lease.Set, failed []error, op string, names ...string) error {
+	e := &redlock.QuorumError{Op: op, Names: names, Quorum: lease.Quorum(list.Len()), Outcome: redlock.ErrNoQuorum}
+	for node := range list.All {
 		vote := redlock.VoteGranted
-		if err != nil {
+		if failed[node] != nil {
 			vote = redlock.VoteFailed
 			e.Failed++
 		}
-		e.Nodes = append(e.Nodes, redlock.NodeError{Op: op, Addr: a.locker.Nodes[node].Name(), Vote: vote, Err: err})
+		e.Nodes = append(e.Nodes, redlock.NodeError{Op: op, Addr: a.locker.Nodes[node].Name(), Vote: vote, Err: failed[node]})
 	}
-	e.Granted = len(failed) - e.Failed
+	e.Granted = list.Len() - e.Failed
 	if e.Granted >= e.Quorum {
 		return nil
 	}

@@ -4,9 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"sync"
-	"time"
 
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -32,7 +33,8 @@ const checkPrefix = "redlock-check-"
 //	info         this user can read what the following need
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
 //	slots        a Redis Cluster shows its slot map, and allows ASKING
-//	duplicate    no other address leads to the same server
+//	duplicate    no other address leads to the same server; in two lists, to the same keys
+//	holders      no lock in a sample has a holder with another number of nodes
 //	eviction     it evicts no keys, nor would a replica that takes over
 //	persistence  locks survive a restart, or a guard covers it
 //	uptime       it did not restart a moment ago
@@ -41,6 +43,14 @@ const checkPrefix = "redlock-check-"
 //	witness      its Sentinels, or the members of its cluster, reply, name the same master and are enough for a failover
 //	replica      behind Sentinels or in a cluster, each master has a replica; each replica works
 //	members      Check can reach and may ask all these servers
+//
+// For "holders", Check reads up to four pages of SCAN on each node, which cover about 1,000 keys, and
+// inspects up to 100 of those with the key prefix. It skips a node on which this user may not list
+// keys. [Admin.List] sees all locks: see [Status.NodesDiffer].
+//
+// With [redlock.WithPrevious], Check examines each list with its own key prefix and guards, and
+// [Report.Move] says whether the new list is ready. A node of both lists has one connection, which
+// obeys the guards of both.
 //
 // Check returns [redlock.ErrClosed] after Close, and the context's error if ctx ended.
 func (a *Admin) Check(ctx context.Context) (*Report, error) {
@@ -51,6 +61,41 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	}
 	defer end()
 	var wg sync.WaitGroup
+	var exams []*exam
+	for list := range a.locker.Lists.All {
+		// The lists can share keys, so each gets a name of its own.
+		e, part, name := &exam{list: list}, &Admin{locker: a.locker.Part(list)}, name+strings.Repeat("-", len(exams))
+		exams = append(exams, e)
+		wg.Go(func() { e.byNode = part.examine(ctx, name) })
+	}
+	wg.Wait()
+	holders := a.sampleHolders(ctx, exams)
+	if err := a.ended(ctx, "check", name); err != nil {
+		return nil, err
+	}
+	return a.newReport(exams, holders), nil
+}
+
+// An exam is what Check has gathered about one list.
+type exam struct {
+	list   lease.Set
+	byNode [][]*server // by the node's position in that list
+}
+
+// nodes yields the servers of each node, with the node's position among those of both lists.
+func (e *exam) nodes(yield func(node int, servers []*server) bool) {
+	positions := slices.Collect(e.list.All)
+	for i, servers := range e.byNode {
+		if !yield(positions[i], servers) {
+			return
+		}
+	}
+}
+
+// examine asks the servers of each node. The Admin must have one list. The result is incomplete if
+// ctx ends or the Admin is closed.
+func (a *Admin) examine(ctx context.Context, name string) [][]*server {
+	var wg sync.WaitGroup
 	byNode := make([][]*server, len(a.locker.Nodes))
 	for i, n := range a.locker.Nodes {
 		wg.Go(func() { byNode[i] = a.serversOf(ctx, n, name) })
@@ -59,21 +104,22 @@ func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	nodes := slices.Concat(byNode...)
 	// First this: it makes the restart guard look at the nodes.
 	if err := a.try(ctx, nodes, name); err != nil {
-		return nil, err
+		return nil
 	}
 	for _, n := range nodes {
 		wg.Go(func() { n.examine(ctx, scripts.CallPrefix+name) })
 	}
 	wg.Wait()
-	crews := make([]*crew, len(byNode))
-	for i, servers := range byNode {
-		wg.Go(func() { crews[i] = a.crewOf(ctx, servers) })
+	for _, servers := range byNode {
+		wg.Go(func() {
+			crew := a.crewOf(ctx, servers)
+			for _, n := range servers {
+				n.crew = crew
+			}
+		})
 	}
 	wg.Wait()
-	if err := a.ended(ctx, "check", name); err != nil {
-		return nil, err
-	}
-	return newReport(byNode, crews, a.locker.Clock.Elapsed()), nil
+	return byNode
 }
 
 // crewOf asks the Sentinels, replicas and cluster members behind the servers of one node.
@@ -82,24 +128,43 @@ func (a *Admin) crewOf(ctx context.Context, servers []*server) *crew {
 	return newCrew(n.node.Name(), a.locker.Roster(ctx, n.node, n.pool, n.info), n.guarded())
 }
 
-// newReport judges what Check has gathered by now.
-func newReport(byNode [][]*server, crews []*crew, now time.Duration) *Report {
-	all := slices.Concat(byNode...)
-	for i, servers := range byNode {
-		for _, n := range servers {
-			n.crew = crews[i]
+// newReport judges what Check has gathered by now. The first exam is that of the current list, and
+// holders is the result of [Admin.sampleHolders].
+func (a *Admin) newReport(exams []*exam, holders map[int]Finding) *Report {
+	r, now := &Report{}, a.locker.Clock.Elapsed()
+	byNode := make([][]Finding, len(a.locker.Nodes))
+	for _, e := range exams {
+		all := slices.Concat(e.byNode...)
+		compare(all)
+		fitting := fittingGuard(all)
+		for node, servers := range e.nodes {
+			for _, n := range servers {
+				n.fitting, n.sinceTried = fitting, now-n.triedAt
+			}
+			crew := servers[0].crew
+			if byNode[node] == nil { // A node of both lists shows its members once.
+				for _, m := range crew.members {
+					m.Node = a.locker.Nodes[node].Name()
+					r.Members = append(r.Members, m)
+				}
+			}
+			found := slices.Concat(findingsOf(servers), crew.findings(), a.twinFindings(node, servers))
+			byNode[node] = a.mergeFindings(byNode[node], found, e.list)
 		}
 	}
-	compare(all)
-	fitting := fittingGuard(all)
-	r := &Report{}
-	for i, servers := range byNode {
-		for _, n := range servers {
-			n.fitting, n.sinceTried = fitting, now-n.triedAt
+	for node, found := range byNode {
+		if f, ok := holders[node]; ok {
+			found = append(found, f)
 		}
-		r.Findings = slices.Concat(r.Findings, findingsOf(servers), crews[i].findings())
-		r.Members = append(r.Members, crews[i].members...)
+		for _, f := range found {
+			f.Node = a.locker.Nodes[node].Name() // An exam does not know that its list is the previous one.
+			r.Findings = append(r.Findings, f)
+		}
 	}
-	r.Verdict = judge(all, r.Findings)
+	current := slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.List == ListPrevious })
+	r.Verdict = judge(slices.Concat(exams[0].byNode...), current)
+	if a.locker.Previous != nil {
+		r.Move = judgeMove(current)
+	}
 	return r
 }

@@ -50,6 +50,9 @@ type Finding struct {
 	Kind FindingKind `json:"-"`
 	// Pause is how much of the pause was left when Check returned, if Kind is FindingPaused.
 	Pause time.Duration `json:"-"`
+	// List says for which of two lists the finding holds. For "reach", these are the lists that have
+	// the node. Other findings about a node of both lists can hold for one, because their guards differ.
+	List NodeList `json:",omitempty"`
 }
 
 // String returns one line.
@@ -101,8 +104,9 @@ func (m Member) String() string {
 // Report is everything that [Admin.Check] found.
 type Report struct {
 	Findings []Finding // node by node, in the order of the addresses
-	Verdict  Verdict   // what the findings add up to
+	Verdict  Verdict   // what the findings add up to; of two lists, those of the new one
 	Members  []Member  // node by node; a server without replicas, Sentinels or a cluster has none
+	Move     *Move     `json:",omitempty"` // nil without [redlock.WithPrevious]
 }
 
 // Worst returns the highest level among the findings.

@@ -41,6 +41,9 @@ var literal = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]
 // cluster counts as failed if one of them cannot be read. A proxy must pass SCAN to all its shards.
 // Each server is read on a new connection, and fails if the key names of one page exceed 1 MiB.
 //
+// With [redlock.WithPrevious], each list is read with its own key prefix. If a server is in both lists
+// and one prefix begins with the other, a key that has both belongs to the longer prefix.
+//
 // The list is complete as long as a quorum of nodes replies. Otherwise it ends with
 // [redlock.ErrNoQuorum]. It ends with [redlock.ErrClosed] after Close, with the context's
 // error if ctx ended, and with [redlock.ErrConfig] if the pattern cannot match a name.
@@ -66,10 +69,9 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 		}
 		return err
 	}
-	glob := literal.Replace(a.locker.KeyPrefix) + pattern
 	scans := make([]*scan, len(a.locker.Nodes))
-	for i, n := range a.locker.Nodes {
-		scans[i] = &scan{admin: a, node: n, glob: glob}
+	for i := range scans {
+		scans[i] = a.newScan(i, pattern)
 		defer scans[i].disconnect()
 	}
 	failed := make([]error, len(scans))
@@ -83,7 +85,7 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 			case len(seen) >= maxListed:
 				s.done, failed[i] = true, fmt.Errorf("more than %d locks", maxListed)
 			default:
-				wg.Go(func() { pages[i], failed[i] = s.next(ctx) })
+				wg.Go(func() { pages[i], failed[i] = s.nextNames(ctx) })
 			}
 		}
 		wg.Wait()
@@ -91,9 +93,8 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 			return err
 		}
 		var names []string
-		for _, key := range slices.Concat(pages...) {
-			name, ours := strings.CutPrefix(key, a.locker.KeyPrefix)
-			if _, invalid := a.locker.Key(name); ours && invalid == nil && !seen[name] && !strings.HasPrefix(name, checkPrefix) {
+		for _, name := range slices.Concat(pages...) {
+			if !seen[name] {
 				seen[name] = true
 				names = append(names, name)
 			}

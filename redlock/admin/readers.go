@@ -62,7 +62,7 @@ func (a *Admin) inspectReaders(ctx context.Context, locks []*Status, op string, 
 		return err
 	}
 	for _, s := range locks {
-		ttls := make(map[string][]time.Duration)
+		readers := make(map[string]holding)
 		for i := range s.Nodes {
 			if !s.hasReaders(i) {
 				continue
@@ -73,20 +73,24 @@ func (a *Admin) inspectReaders(ctx context.Context, locks []*Status, op string, 
 			s.Nodes[i].gaps, s.Nodes[i].ReaderCount = gaps, list.Count
 			s.ReadersIncomplete = s.ReadersIncomplete || gaps != readerGaps{}
 			for value, ttl := range list.TTLs {
-				ttls[value] = append(ttls[value], ttl)
+				mark := token.MarkOf(value)
+				readers[value] = readers[value].with(i, ttl, mark)
+				s.Nodes[i].marks = append(s.Nodes[i].marks, mark)
+				s.compareLists(a.locker.Lists, i, value)
 			}
-			s.ReaderCount = max(s.ReaderCount, list.Count, len(ttls))
+			s.ReaderCount = max(s.ReaderCount, list.Count, len(readers))
 		}
-		s.Readers, s.answered = mergeReaders(ttls, s.Quorum), a.locker.Clock.Elapsed()
+		s.Readers, s.answered = mergeReaders(readers, a.locker.Lists), a.locker.Clock.Elapsed()
+		s.conclude(a.locker.Lists) // Only the readers' tokens tell what quorum they need.
 	}
 	return nil
 }
 
-// mergeReaders returns the readers, given the TTLs with which the nodes have each token.
-func mergeReaders(byToken map[string][]time.Duration, quorum int) (readers []Reader) {
-	for value, ttls := range byToken {
-		slices.Sort(ttls)
-		readers = append(readers, Reader{Owner: token.Owner(value), TTL: ttls[max(0, len(ttls)-quorum)], HeldOn: len(ttls), token: secret.New(value)})
+// mergeReaders returns the readers, given where each token is.
+func mergeReaders(byToken map[string]holding, lists lease.Lists) (readers []Reader) {
+	for value, h := range byToken {
+		ttl, _ := h.lasts(lists)
+		readers = append(readers, Reader{Owner: token.Owner(value), TTL: ttl, HeldOn: h.on.Len(), token: secret.New(value)})
 	}
 	slices.SortFunc(readers, func(x, y Reader) int { return cmp.Or(cmp.Compare(x.Owner, y.Owner), cmp.Compare(x.TTL, y.TTL)) })
 	return readers

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -22,9 +23,11 @@ const maxPasses = 4
 // scan reads the keys of one node, server by server. A pass over a cluster misses a key that moves
 // to a master that it has read already. One move cannot hide a key from two passes.
 type scan struct {
-	admin *Admin
-	node  node.Node
-	glob  string
+	admin  *Admin
+	node   node.Node
+	glob   string
+	prefix string // that of the node's list
+	nested string // see [Admin.nestedPrefix]
 
 	servers  []*pool.Pool       // of this pass
 	at       int                // the server that is being read
@@ -34,6 +37,25 @@ type scan struct {
 	passes   int
 	complete int // how many of the passes have left out no master
 	done     bool
+}
+
+// newScan returns a scan for the locks on a node whose names match a pattern.
+func (a *Admin) newScan(node int, pattern string) *scan {
+	prefix := a.prefixAt(node)
+	return &scan{admin: a, node: a.locker.Nodes[node], glob: literal.Replace(prefix) + pattern, prefix: prefix, nested: a.nestedPrefix(node)}
+}
+
+// nextNames returns the names of the keys on the next page that can be locks.
+func (s *scan) nextNames(ctx context.Context) (names []string, err error) {
+	keys, err := s.next(ctx)
+	for _, key := range keys {
+		name, ours := strings.CutPrefix(key, s.prefix)
+		ours = ours && (s.nested == "" || !strings.HasPrefix(key, s.nested))
+		if _, invalid := s.admin.locker.Key(name); ours && invalid == nil && !strings.HasPrefix(name, checkPrefix) {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 // next returns a page of keys, which may have come before. An error ends the scan.

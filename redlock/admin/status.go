@@ -26,8 +26,11 @@ const Forever = scripts.Forever
 type State string
 
 // The states. While somebody acquires or releases a lock, it can look split or lost for a moment: look again.
+//
+// With [redlock.WithPrevious], a token needs the quorum of the client that has made it: a majority
+// of that client's only list, or of each list if the client has both.
 const (
-	// StateUnknown means that too few nodes replied to know the state.
+	// StateUnknown means that too few nodes replied to know the state, in either list.
 	StateUnknown State = "unknown"
 	// StateFree means that nobody holds the lock.
 	StateFree State = "free"
@@ -36,7 +39,8 @@ const (
 	// StateSplit means that nodes have different tokens, and none has a quorum: contenders took each other's votes.
 	StateSplit State = "split"
 	// StateLostMajority means that there is one token, on too few nodes. Nodes have
-	// forgotten the lock, or a failed attempt is not cleaned up yet.
+	// forgotten the lock, or a failed attempt is not cleaned up yet. A living holder with a shorter
+	// list of nodes looks the same: see [Status.NodesDiffer].
 	StateLostMajority State = "lost majority"
 )
 
@@ -60,8 +64,16 @@ type Status struct {
 	// Processes that wait for any of the N permits of a semaphore count for its last permit, NAME/N,
 	// while that is held. A sum over locks therefore includes them once.
 	Waiters int
-	Quorum  int
-	Nodes   []NodeStatus // one for each node
+	// Quorum is how many nodes are a majority of the list. If there are two lists, it is about the new
+	// one, and PreviousQuorum is about the previous one. Otherwise PreviousQuorum is 0.
+	Quorum         int
+	PreviousQuorum int          `json:",omitempty"`
+	Nodes          []NodeStatus // one for each node; those that only the previous list has come last
+
+	// NodesDiffer is nil unless a node has the token of a writer or reader whose list has another
+	// number of nodes. That client and those with the Admin's nodes can hold the lock at the same
+	// time. State counts the Admin's nodes, so that client may be a holder in any state.
+	NodesDiffer *redlock.NodesDiffer `json:",omitempty"`
 
 	// Shared says that the holders are readers ([redlock.WithShared]). They count as one holder, whose
 	// Owner is "readers", whose TTL is that of the last of them, and whose token is no reader's.
@@ -78,9 +90,10 @@ type Status struct {
 	// no held permit was found. Only [Admin.Inspect] sets it.
 	Semaphore *Semaphore
 
-	token    secret.Text
-	asked    time.Duration // TTL counts from then, at the earliest
-	answered time.Duration // when all nodes had replied
+	token     secret.Text
+	differsAt int           // the node that has shown NodesDiffer
+	asked     time.Duration // TTL counts from then, at the earliest
+	answered  time.Duration // when all nodes had replied
 }
 
 // NodeStatus is what one node reported of a lock.
@@ -90,21 +103,25 @@ type NodeStatus struct {
 	Owner        string
 	TTL          time.Duration
 	FencingToken uint64
-	Err          error // why there is no reply, or why the key there cannot be a lock's
-	ReaderCount  int   // how many readers the node lists
+	Err          error    // why there is no reply, or why the key there cannot be a lock's
+	ReaderCount  int      // how many readers the node lists
+	List         NodeList `json:",omitempty"` // which of two lists has the node
 
 	token secret.Text
 	gaps  readerGaps
+	marks []lease.Mark // those of the readers that the node lists
 }
 
 // Token returns the token that a quorum has. In other states, it returns the only token that a node has, or nothing.
+// If each of two lists has a holder of its own, the status is about a writer rather than readers,
+// and else about the holder on the earlier node.
 func (s Status) Token() string { return s.token.Reveal() }
 
 // Token returns the token on the node. It is empty if the name is free there.
 func (n NodeStatus) Token() string { return n.token.Reveal() }
 
 // HeldOn returns how many nodes have the status's token.
-func (s Status) HeldOn() int { return len(s.holders()[s.Token()]) }
+func (s Status) HeldOn() int { return s.holders()[s.Token()].on.Len() }
 
 // String returns one line.
 func (s Status) String() string {
@@ -116,18 +133,10 @@ func (s Status) String() string {
 		}
 		text += fmt.Sprintf(" by %s on %d of %d nodes, TTL %v", holder, s.HeldOn(), len(s.Nodes), s.TTL)
 	}
-	return text
-}
-
-// holders returns the TTLs with which the nodes have each token.
-func (s *Status) holders() map[string][]time.Duration {
-	holders := make(map[string][]time.Duration, 1)
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Held {
-			holders[n.Token()] = append(holders[n.Token()], n.TTL)
-		}
+	if d := s.NodesDiffer; d != nil {
+		text += "; " + differenceText(d)
 	}
-	return holders
+	return text
 }
 
 // Inspect returns who holds the lock on name, and for how long, as each node reports it. It changes nothing. It waits
@@ -166,7 +175,7 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 // readLocks reads some locks in one round trip. failed has an error for each node that has failed
 // in this operation. readLocks skips those nodes, and adds the ones that fail now.
 func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names ...string) ([]*Status, error) {
-	asked := a.locker.Clock.Elapsed()
+	asked, lists := a.locker.Clock.Elapsed(), a.locker.Lists
 	locks := make([]*Status, len(names))
 	calls := make([]*scripts.Call, len(names))
 	for i, name := range names {
@@ -174,7 +183,10 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 		if err != nil {
 			return nil, err
 		}
-		locks[i] = &Status{Name: name, Quorum: lease.Quorum(len(a.locker.Nodes)), Nodes: make([]NodeStatus, len(a.locker.Nodes)), asked: asked}
+		locks[i] = &Status{Name: name, Quorum: lease.Quorum(lists.Current.Len()), Nodes: make([]NodeStatus, len(a.locker.Nodes)), asked: asked}
+		if lists.Moving() {
+			locks[i].PreviousQuorum = lease.Quorum(lists.Previous.Len())
+		}
 		calls[i] = scripts.Inspect(key)
 	}
 	results, err := a.sendToRest(ctx, calls, failed, op, names...)
@@ -195,13 +207,14 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 			}
 			// All queue at one node, unless the list of nodes is being changed.
 			s.Waiters = max(s.Waiters, key.Waiters)
+			s.FencingToken = max(s.FencingToken, uint64(key.Fence))
 			s.Nodes[node] = NodeStatus{
 				Addr: a.locker.Nodes[node].Name(), Held: key.Held, Owner: token.Owner(key.Value), TTL: key.TTL,
-				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, key.Err), token: secret.New(key.Value),
+				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, key.Err), List: listOf(lists, node), token: secret.New(key.Value),
 			}
 		}
 		s.answered = a.locker.Clock.Elapsed()
-		s.conclude()
+		s.conclude(lists)
 	}
 	return locks, nil
 }
@@ -209,38 +222,6 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 // forbiddenKey matches the refusal of one key, which is no failure of the node: SCAN also finds the
 // keys of other users.
 var forbiddenKey = regexp.MustCompile(`^NOPERM .* to access .*key`)
-
-// conclude sets what follows from the reports of all nodes.
-func (s *Status) conclude() {
-	missing, most := 0, 0
-	for i := range s.Nodes {
-		s.FencingToken = max(s.FencingToken, s.Nodes[i].FencingToken)
-		if s.Nodes[i].Err != nil {
-			missing++
-		}
-	}
-	holders := s.holders()
-	for value, ttls := range holders {
-		most = max(most, len(ttls))
-		if len(holders) == 1 || len(ttls) >= s.Quorum {
-			s.token, s.Owner, s.Shared = secret.New(value), token.Owner(value), scripts.IsShared(value)
-		}
-	}
-	switch {
-	case most >= s.Quorum:
-		s.State = StateHeld
-		ttls := slices.Sorted(slices.Values(holders[s.Token()]))
-		s.TTL = ttls[len(ttls)-s.Quorum]
-	case most+missing >= s.Quorum:
-		s.State = StateUnknown
-	case most == 0:
-		s.State = StateFree
-	case len(holders) > 1:
-		s.State = StateSplit
-	default:
-		s.State = StateLostMajority
-	}
-}
 
 // Break takes a lock from a dead holder. It deletes the holder's token, on all nodes, and notifies
 // waiters. If somebody else has acquired the lock meanwhile, that lock stays.
@@ -261,6 +242,7 @@ func (s *Status) conclude() {
 // Break waits for every node, up to the node timeout. It returns [redlock.ErrNoQuorum] if so few nodes confirmed that
 // the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
 // for a status without tokens, or of other nodes. Keys on other nodes end with their TTL.
+// With [redlock.WithPrevious], Break deletes on both lists, and a majority of each must confirm.
 func (a *Admin) Break(ctx context.Context, s *Status) error {
 	ours := func(n NodeStatus, p node.Node) bool { return n.Addr == p.Name() }
 	if s == nil || !slices.EqualFunc(s.Nodes, a.locker.Nodes, ours) {
@@ -283,7 +265,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 		}
 		return a.requireQuorum(failed, "break", s.Name)
 	case s.State == StateHeld: // the other tokens may be those of a new holder, whose attempt was under way
-		holders = map[string][]time.Duration{s.Token(): nil}
+		holders = map[string]holding{s.Token(): {}}
 	default:
 		select {
 		case <-time.After(a.locker.Node.Timeout):
@@ -295,7 +277,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 		}
 		for i, n := range now[0].Nodes {
 			before := &s.Nodes[i]
-			if spread := n.Held && before.Err == nil && before.Token() != n.Token(); spread && len(holders[n.Token()]) > 0 {
+			if spread := n.Held && before.Err == nil && before.Token() != n.Token(); spread && holders[n.Token()].on != 0 {
 				return errtext.Wrap(redlock.ErrTaken, "the lock has changed, and was not broken: by now, %v", now[0])
 			}
 		}
@@ -328,7 +310,7 @@ func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) erro
 			return !slices.ContainsFunc(broken.Readers, func(old Reader) bool { return old.token.Reveal() == r.token.Reveal() })
 		})
 		// Other libraries restore nothing, and may give the next holder the same value.
-		writer := !broken.Shared && token.Owner(broken.Token()) != "" && len(left.holders()[broken.Token()]) > 0
+		writer := !broken.Shared && token.Owner(broken.Token()) != "" && left.holders()[broken.Token()].on != 0
 		switch {
 		case !writer && len(left.Readers) == 0:
 			return nil

@@ -16,10 +16,11 @@ type Board struct {
 	changes  map[string]map[admin.NoticeKind]int // by label
 	events   []admin.Notice                      // the latest last
 	outage   error                               // why the locks are not known
-	nodes    []nodeRow                           // in the order of the addresses
+	nodes    nodeList                            // in the order of the addresses
 	findings []admin.Finding                     // those that are not in order, the worst first
 	members  []admin.Member
 	survives admin.Verdict
+	move     *admin.Move
 }
 
 // lock is the latest notice of a lock.
@@ -89,12 +90,13 @@ func (b *Board) Examine(report *admin.Report) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.nodes, b.findings, b.members, b.survives = nil, nil, report.Members, report.Verdict
+	b.move = report.Move
 	for _, f := range report.Findings {
 		switch f.Kind {
 		case admin.FindingReachable:
-			b.nodes = append(b.nodes, nodeRow{addr: f.Node, state: stateUp})
+			b.nodes = append(b.nodes, nodeRow{addr: f.Node, list: f.List, state: stateUp})
 		case admin.FindingUnreachable:
-			b.nodes = append(b.nodes, nodeRow{addr: f.Node, state: stateDown})
+			b.nodes = append(b.nodes, nodeRow{addr: f.Node, list: f.List, state: stateDown})
 		case admin.FindingNoGrants, admin.FindingNoVote:
 			b.nodes[len(b.nodes)-1].state = stateNoGrants
 		case admin.FindingPaused:
@@ -110,16 +112,35 @@ func (b *Board) Examine(report *admin.Report) {
 	slices.SortStableFunc(b.findings, func(x, y admin.Finding) int { return int(y.Level) - int(x.Level) })
 }
 
-// able returns how many nodes grant locks, and how many of them can fail before no lock
-// can be acquired.
-func (b *Board) able() (able, margin int) {
-	able = b.count(stateUp)
-	return able, able - (len(b.nodes)/2 + 1)
+// A nodeList is some nodes, in the order of their addresses.
+type nodeList []nodeRow
+
+// able returns how many nodes grant locks.
+func (l nodeList) able() (nodes int) {
+	for _, n := range l {
+		if n.state == stateUp {
+			nodes++
+		}
+	}
+	return nodes
+}
+
+// margin returns how many more nodes can fail before no majority of the list grants locks.
+func (l nodeList) margin() int { return l.able() - (len(l)/2 + 1) }
+
+// pausedFor returns how long it takes until a majority grants locks. It returns false if the end
+// of all pauses is not enough for that.
+func (l nodeList) pausedFor() (time.Duration, bool) {
+	lacking, pauses := -l.margin(), l.pauses()
+	if lacking <= 0 || lacking > len(pauses) {
+		return 0, lacking <= 0
+	}
+	return pauses[lacking-1], true
 }
 
 // pauses returns what is left of the pause of each paused node, the shortest first.
-func (b *Board) pauses() (left []time.Duration) {
-	for _, n := range b.nodes {
+func (l nodeList) pauses() (left []time.Duration) {
+	for _, n := range l {
 		if n.state == statePaused {
 			left = append(left, n.pauseLeft())
 		}
@@ -133,14 +154,5 @@ func (b *Board) pauses() (left []time.Duration) {
 func (b *Board) nextCheck() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return max(slices.Min(append(b.pauses(), checkEvery)), time.Second)
-}
-
-func (b *Board) count(state nodeState) (nodes int) {
-	for _, n := range b.nodes {
-		if n.state == state {
-			nodes++
-		}
-	}
-	return nodes
+	return max(slices.Min(append(b.nodes.pauses(), checkEvery)), time.Second)
 }

@@ -60,6 +60,7 @@ const (
 
 type nodeRow struct {
 	addr     string
+	list     admin.NodeList
 	state    nodeState
 	pauseEnd time.Time // zero unless it is paused
 }
@@ -77,6 +78,9 @@ func (r nodeRow) cells() []string {
 	case statePaused:
 		level = admin.LevelWarning
 	case stateDown, stateNoGrants:
+	}
+	if r.list != "" {
+		return []string{level.String(), r.addr, listNames[r.list], string(r.state)}
 	}
 	return []string{level.String(), r.addr, string(r.state)}
 }

@@ -178,20 +178,25 @@ func (b *Board) verdict() (rows []verdictRow) {
 	say := func(level admin.Level, format string, args ...any) {
 		rows = append(rows, verdictRow{level: level, text: fmt.Sprintf(format, args...)})
 	}
-	able, margin := b.able()
-	pauses := b.pauses()
-	pausesAll := margin < 0 && margin+len(pauses) >= 0
+	able, margin, pauses := b.nodes.able(), b.margin(), b.nodes.pauses()
+	wait, endsByItself := b.pausedFor()
+	pausesAll := margin < 0 && endsByItself
 	switch {
 	case len(b.nodes) == 0:
 		say(admin.LevelWarning, "Looking at the nodes …")
 	case pausesAll: // Locks work again as soon as a quorum of nodes grants them.
-		say(admin.LevelWarning, "The failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use.", pauses[-margin-1])
+		say(admin.LevelWarning, "The failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use.", wait)
+	case margin < 0 && len(b.lists()) > 1:
+		say(admin.LevelError, "No lock can be acquired with both lists: %s.", b.shortages())
 	case margin < 0:
 		say(admin.LevelError, "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
 	case able < len(b.nodes):
 		say(admin.LevelWarning, "Locks work, but only %d of %d nodes grant them. %d more may fail.", able, len(b.nodes), margin)
 	default:
 		say(admin.LevelOK, "Locks work. %d of %d nodes may fail.", margin, len(b.nodes))
+	}
+	if b.move != nil {
+		rows = append(rows, moveRow(b.move))
 	}
 	if len(pauses) > 0 && !pausesAll {
 		say(admin.LevelWarning, "The failover guard pauses %d of %d nodes for another %v.", len(pauses), len(b.nodes), slices.Max(pauses))

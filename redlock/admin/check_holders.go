@@ -1,0 +1,70 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// These bound the sample of each node, because the exporter runs Check every 15 seconds.
+const (
+	samplePages = 4
+	sampleNames = 100
+)
+
+// sampleHolders looks for holders that have another number of nodes. It returns at most one finding
+// for each node. Failures only make the sample smaller: they have findings of their own.
+func (a *Admin) sampleHolders(ctx context.Context, exams []*exam) map[int]Finding {
+	failed, samples := make([]error, len(a.locker.Nodes)), make([][]string, len(a.locker.Nodes))
+	for _, e := range exams {
+		for node, servers := range e.nodes {
+			for _, n := range servers {
+				failed[node] = cmp.Or(failed[node], n.failed["reach"], n.failed["listing"])
+			}
+		}
+	}
+	var wg sync.WaitGroup
+	for node := range samples {
+		if failed[node] == nil {
+			wg.Go(func() { samples[node] = a.sample(ctx, node) })
+		}
+	}
+	wg.Wait()
+	names := slices.Concat(samples...)
+	slices.Sort(names)
+	found := make(map[int]Finding)
+	for page := range slices.Chunk(slices.Compact(names), pageSize) {
+		locks, err := a.readLocks(ctx, failed, "check", page...)
+		if err != nil || a.inspectReaders(ctx, locks, "check", page...) != nil {
+			break
+		}
+		for _, s := range locks {
+			if s.NodesDiffer != nil {
+				found[s.differsAt] = cmp.Or(found[s.differsAt], holderFinding(s))
+			}
+		}
+	}
+	return found
+}
+
+// sample returns the names of the first keys that SCAN finds on a node.
+func (a *Admin) sample(ctx context.Context, node int) (names []string) {
+	s := a.newScan(node, "*")
+	defer s.disconnect()
+	for page := 0; page < samplePages && len(names) < sampleNames && !s.done; page++ {
+		found, _ := s.nextNames(ctx) // An error ends the scan.
+		names = append(names, found...)
+	}
+	return names[:min(len(names), sampleNames)]
+}
+
+func holderFinding(s *Status) Finding {
+	return Finding{
+		Level: LevelError, Kind: FindingUnsafe, What: "holders", List: s.Nodes[s.differsAt].List,
+		Seen:      oneLine(fmt.Sprintf("%.100q has a holder with other nodes: %s", s.Name, differenceText(s.NodesDiffer))),
+		Endangers: endsExclusion + " if their lists have different lengths",
+		Fix:       "give all clients and this check the same list; to change the list, use WithPrevious (--previous-nodes)",
+	}
+}
