@@ -1,0 +1,39 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	tokens "github.com/redquorum/go-redlock/internal/token"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
+	c := redlocktest.Start(t, 3)
+	c.Node(0).Set("job", tokens.New("web1", 1), time.Hour)
+	plain := []string{"REDLOCK_NODES=" + strings.Join(c.Addrs(), ","), "REDLOCK_NODE_TIMEOUT=10s"}
+	moving := append([]string{"REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr()}, plain...)
+	for _, step := range []struct {
+		env    []string
+		args   string
+		status int
+		want   string
+	}{
+		{plain, "inspect job", 1, `^job: lost majority\nwarning: web1 has a list of 1 node, not 3\n`},
+		{plain, "list", 0, `job  \(warning: web1 has a list of 1 node, not 3`},
+		{plain, "list --json", 0, `"nodes_differ":{"owner":"web1","theirs":1,"ours":3}`},
+		{plain, "check", 1, `error: holders\n.*"job".*"web1"`},
+		{moving, "inspect job", 0, `^job: held by web1 .*\n.* \(both\) .* web1\n.* \(new\) +free\n`},
+		{moving, "inspect --json job", 0, `"list":"both".*"previous_quorum":1}`},
+		{moving, "check", 0, `(?s)\(both\).*verdict for the new list.*the new list is ready`},
+		{moving, "check --json", 0, `"list":"new".*"move":{"ready":true}`},
+		{moving, "break -y job", 0, `broken; it was held by web1`},
+	} {
+		status, stdout, stderr := program(t.Context(), step.env, strings.Fields(step.args)...)
+		assert.Equal(t, step.status, status, step.args+": "+stderr)
+		assert.Regexp(t, step.want, stdout)
+	}
+}
