@@ -10,10 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
@@ -267,16 +269,30 @@ func TestAHolderWithAnotherNumberOfNodesIsReported(t *testing.T) {
 }
 
 func TestCheckReadsOnlyASampleOfTheKeys(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 1)
-		for i := range 3000 {
-			c.Node(0).Set(fmt.Sprint("cache:", i), "value", time.Hour)
-		}
-		for _, prefix := range []string{"", "locks:"} {
-			commands, scans := c.Node(0).Commands(), c.Node(0).CountOf("SCAN")
-			reportOf(t, on(t, c, []int{0}, redlock.WithKeyPrefix(prefix)))
-			assert.Less(t, c.Node(0).Commands()-commands, 200)
-			assert.LessOrEqual(t, c.Node(0).CountOf("SCAN")-scans, 5, "four pages, and the trial of the right")
-		}
-	})
+	t.Parallel()
+	g, err := servers.For(t).Group("", 0, 0)
+	require.NoError(t, err)
+	_, err = g.Master.Do("EVAL", "for i = 1, 5000 do redis.call('SET', 'cache:' .. i, 'value') end", 0)
+	require.NoError(t, err)
+	// Besides the sample, Check tries SCAN once.
+	for prefix, want := range map[string]string{"": `cmdstat_getrange:calls=1\d\d,`, "locks:": `cmdstat_scan:calls=5,`} {
+		order(t, g.Master, "CONFIG RESETSTAT")
+		look(t, g.Master.Addr(), redlock.WithKeyPrefix(prefix))
+		stats, err := redis.String(g.Master.Do("INFO", "commandstats"))
+		require.NoError(t, err)
+		assert.Regexp(t, want, stats)
+	}
+}
+
+func TestCheckSeesTheSentinelsOfThePreviousList(t *testing.T) {
+	t.Parallel()
+	g, err := servers.For(t).Group("locks", 0, 1)
+	require.NoError(t, err)
+	url := "redis+sentinel://" + g.Sentinels[0].Addr() + "/locks"
+	old, err := redlock.New([]string{url})
+	require.NoError(t, err)
+	require.NoError(t, old.Close())
+	s := look(t, redlocktest.Start(t, 1).Addrs()[0], redlock.WithPrevious(old))
+	require.Equal(t, "sentinel up", s.members[g.Sentinels[0].Addr()])
+	assert.Equal(t, url+" (previous)", s.Members[0].Node)
 }
