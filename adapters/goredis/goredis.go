@@ -17,6 +17,9 @@
 // The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
 // For that it sends INFO through the client, up to twice a second while it uses locks.
 //
+// With [redlock.WithPrevious], pass the same plain failover client to both Lockers if its master is
+// in both lists. Two such clients count as two nodes, because they do not tell their addresses.
+//
 // A user without a password logs in only with AuthEmptyPassword, of go-redis v9.24 or later.
 //
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
@@ -44,6 +47,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -101,6 +105,7 @@ func config(o *redis.Options, addr string, number int) pool.Config {
 	node.Dial = dialer(o, own.Endpoint)
 	if addr == failoverAddr {
 		node.Dial = patient(node.Dial)
+		compat.SetTarget(&node, o) // Each client has its own options, and the dialer keeps them reachable.
 	}
 	allowEmptyPassword(&node, o)
 	return node

@@ -207,3 +207,23 @@ func TestTheFailoverGuardKeepsAForgottenLockFromASecondHolder(t *testing.T) {
 		assert.Zero(t, first.Validity())
 	})
 }
+
+func TestAFailoverClientIsOneNodeOfAMoveOnlyIfBothListsHaveIt(t *testing.T) {
+	failover := func(master string) redis.UniversalClient { // It never connects.
+		client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: master, SentinelAddrs: []string{"sentinel.invalid:26379"}})
+		t.Cleanup(func() { require.NoError(t, client.Close()) })
+		return client
+	}
+	kept := failover("kept")
+	old, err := goredis.New([]redis.UniversalClient{failover("old 1"), failover("old 2"), kept})
+	require.NoError(t, err)
+	require.NoError(t, old.Close())
+	mover, err := goredis.New([]redis.UniversalClient{kept}, redlock.WithPrevious(old))
+	require.NoError(t, err)
+	defer mover.Close()
+	var names []string
+	for _, n := range mover.Nodes() {
+		names = append(names, n.Addr)
+	}
+	assert.Equal(t, []string{"master-1:6379", "master-1:6379 (previous)", "master-2:6379 (previous)"}, names)
+}

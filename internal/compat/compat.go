@@ -4,6 +4,8 @@ package compat
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
@@ -32,7 +34,10 @@ func WithLeastTTL(ttl time.Duration) redlock.LockOption {
 }
 
 // Guards says which guards are on.
-type Guards struct{ Restart, Failover bool }
+type Guards struct {
+	Restart, Failover bool // on the Locker's own list of nodes
+	PreviousFailover  bool // on the list of [redlock.WithPrevious]
+}
 
 // GuardsOf returns the guards that the options turn on.
 func GuardsOf(opts []redlock.Option) Guards {
@@ -42,7 +47,21 @@ func GuardsOf(opts []redlock.Option) Guards {
 			c.Apply(o)
 		}
 	}
-	return Guards{Restart: c.Node.RestartGuard > 0, Failover: c.Node.FailoverGuard > 0}
+	return Guards{
+		Restart: c.Node.RestartGuard > 0, Failover: c.Node.FailoverGuard > 0,
+		PreviousFailover: c.Previous != nil && c.Previous.Node.FailoverGuard > 0,
+	}
+}
+
+// Lists returns the Locker's own list of nodes, and then that of [redlock.WithPrevious] if it is
+// another one. A node is given as its position in [redlock.Locker.Nodes], and may be in both lists.
+// A lock needs a majority of each list.
+func Lists(l *redlock.Locker) [][]int {
+	var lists [][]int
+	for list := range node.SetOf(l).Lists.All {
+		lists = append(lists, slices.Collect(list.All))
+	}
+	return lists
 }
 
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.
@@ -81,6 +100,14 @@ func SetAccess(node *pool.Config, access func(endpoint string) Access) {
 // the dialer in its configuration and their login in the URL.
 func SetSentinelAccess(node *pool.Config, access Access) {
 	guide.Of(node).SentinelAccess = func(string) Access { return access }
+}
+
+// SetTarget says that the address of a node is only a name, and that client chooses the server.
+// [redlock.WithPrevious] then takes two nodes for the same only if they have the same client. A node
+// of [redlock.NewWithPools] has its redigo pool as its client. The node must keep client reachable,
+// or another client could get the same memory address.
+func SetTarget[Client any](node *pool.Config, client *Client) {
+	guide.Of(node).Target = fmt.Sprintf("%p", client)
 }
 
 // Secret is a text that no printer shows.
