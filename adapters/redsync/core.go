@@ -14,7 +14,8 @@ import (
 // so be found to be used no more.
 type core struct {
 	locker *redlock.Locker
-	nodes  []node
+	nodes  []node // one for each pool
+	lists  lists
 
 	of    delegates
 	users int // how many Redsyncs share it, 0 if it is not shared; guarded by the mutex of the cores
@@ -23,6 +24,17 @@ type core struct {
 // polls reports whether some node cannot wake waiters, because it is reached through its pool.
 func (c *core) polls() bool {
 	return slices.ContainsFunc(c.nodes, func(n node) bool { return n.through })
+}
+
+// hasConnected reports whether the Locker has ever had a connection to a quorum of nodes.
+func (c *core) hasConnected() bool {
+	var connected []int
+	for i, n := range c.locker.Nodes() {
+		if n.Connects > 0 {
+			connected = append(connected, i)
+		}
+	}
+	return c.lists.quorum(connected)
 }
 
 // delegates are what the nodes are made of, if that can be compared.
@@ -118,5 +130,5 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &core{locker: locker, nodes: nodes}, nil
+	return &core{locker: locker, nodes: nodes, lists: listsOf(locker)}, nil
 }

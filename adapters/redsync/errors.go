@@ -74,8 +74,8 @@ func (a answer) Unwrap() error { return a.reply }
 // RedisError marks the errors of nodes.
 func (answer) RedisError() {}
 
-// lockError returns the error of a last try on so many nodes.
-func lockError(err error, nodes int) error {
+// lockError returns the error of a last try.
+func lockError(err error, nodes lists) error {
 	if said := votesIn(err, nodes).err(); said != nil {
 		return said
 	}
@@ -101,8 +101,8 @@ type votes struct {
 	failures error // a *RedisError for each node that has failed, or was waited for in vain
 }
 
-// votesIn returns the votes of so many nodes in an error of the core.
-func votesIn(err error, nodes int) (v votes) {
+// votesIn returns the votes in an error of the core.
+func votesIn(err error, nodes lists) (v votes) {
 	var failed *redlock.QuorumError
 	// A lock that has ended also shows the votes of its last renewal, without an outcome.
 	if !errors.As(err, &failed) || failed.Outcome == nil && failed.Ended == nil {
@@ -110,10 +110,10 @@ func votesIn(err error, nodes int) (v votes) {
 	}
 	var pending []int
 	var failures []error
-	for i := range nodes {
+	for at, i := range nodes.voters(failed) {
 		var node redlock.NodeError // It is pending if nothing was sent.
-		if i < len(failed.Nodes) {
-			node = failed.Nodes[i]
+		if at < len(failed.Nodes) {
+			node = failed.Nodes[at]
 		}
 		switch node.Vote {
 		case redlock.VoteGranted:

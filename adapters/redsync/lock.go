@@ -64,7 +64,7 @@ func (m *Mutex) lockContext(ctx context.Context, tries int) error {
 	}
 	if err != nil {
 		m.redsync.awaitRelays(ctx, m.name)
-		return lockError(err, m.redsync.nodes())
+		return lockError(err, m.redsync.lists())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,9 +75,9 @@ func (m *Mutex) lockContext(ctx context.Context, tries int) error {
 // try makes one try. If connecting has used up its time, it does not count: the program's own client
 // would usually be connected by now.
 func (m *Mutex) try(ctx context.Context, locker *redlock.Locker, options []redlock.LockOption) (*redlock.Lock, error) {
-	connected, began := hasConnected(locker), time.Now()
+	connected, began := m.redsync.core.hasConnected(), time.Now()
 	k, err := locker.TryAcquire(ctx, m.name, options...)
-	if !connected && errors.Is(err, redlock.ErrNoQuorum) && time.Since(began) < replyTimeout && mayPass(err) && hasConnected(locker) {
+	if !connected && errors.Is(err, redlock.ErrNoQuorum) && time.Since(began) < replyTimeout && mayPass(err) && m.redsync.core.hasConnected() {
 		return locker.TryAcquire(ctx, m.name, options...)
 	}
 	return k, err
@@ -123,7 +123,7 @@ func (m *Mutex) waitOutDelays(ctx context.Context, locker *redlock.Locker, tries
 		drawn, total = 0, 0
 	}
 	// A free lock does not call the function, and the time to connect does not count.
-	if m.delayFunc != nil || !hasConnected(locker) {
+	if m.delayFunc != nil || !m.redsync.core.hasConnected() {
 		if k, err := m.try(ctx, locker, options); !mayPass(err) {
 			return k, err
 		}

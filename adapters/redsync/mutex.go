@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/compat"
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
@@ -131,6 +129,10 @@ func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error
 		// Nobody else can have had the lock if a quorum still has the value: that of this mutex, or
 		// extended by another with the value.
 		err = compat.Delete(ctx, locker, m.name, value, options...)
+		if errors.Is(err, redlock.ErrLost) && m.redsync.lists().moving() {
+			// An earlier try may have deleted the keys of one list, while the other list is still down.
+			err = cmp.Or(m.outage(ctx), err)
+		}
 	}
 	if k == nil || err == nil && m.genValueFunc != nil { // A second release could meet the next lock with that value.
 		return err
@@ -147,6 +149,27 @@ func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error
 	return err
 }
 
+// outage asks the nodes, and returns an error with [redlock.ErrNoQuorum] if too few of them reply.
+func (m *Mutex) outage(ctx context.Context) error {
+	status, err := m.inspect(ctx, nil)
+	if err != nil {
+		return err
+	}
+	failed := &redlock.QuorumError{Op: "release", Names: []string{m.name}, Outcome: redlock.ErrNoQuorum}
+	var replied []int
+	for i, n := range status.Nodes {
+		if n.Err == nil {
+			replied = append(replied, i)
+		} else {
+			failed.Nodes = append(failed.Nodes, redlock.NodeError{Op: failed.Op, Addr: n.Addr, Vote: redlock.VoteFailed, Err: n.Err})
+		}
+	}
+	if m.redsync.lists().quorum(replied) {
+		return nil
+	}
+	return failed
+}
+
 var errNotHeld = fmt.Errorf("%w: not held", redlock.ErrLost)
 
 // whyGone returns the error of Unlock for a lock that no quorum has. The reply to a release does not
@@ -159,7 +182,8 @@ func (m *Mutex) whyGone(ctx context.Context, value string, lost error) error {
 			v.refused = append(v.refused, i)
 		}
 	}
-	v.held, v.failures = len(v.refused) > len(tokens)/2, votesIn(lost, len(tokens)).failures
+	nodes := m.redsync.lists()
+	v.held, v.failures = nodes.majorities(v.refused) > 0, votesIn(lost, nodes).failures
 	switch rest := v.err(); {
 	case v.held:
 		return rest
@@ -171,7 +195,7 @@ func (m *Mutex) whyGone(ctx context.Context, value string, lost error) error {
 
 // failedNodes returns a *[RedisError] for each node that is to blame for err, or else err itself.
 func (m *Mutex) failedNodes(err error) error {
-	return cmp.Or(votesIn(err, m.redsync.nodes()).failures, err)
+	return cmp.Or(votesIn(err, m.redsync.lists()).failures, err)
 }
 
 // Extend is [Mutex.ExtendContext] without a context.
@@ -207,7 +231,7 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 		}
 		return true, nil
 	}
-	if said := votesIn(err, m.redsync.nodes()).err(); said != nil {
+	if said := votesIn(err, m.redsync.lists()).err(); said != nil {
 		return false, said
 	}
 	if errors.Is(err, redlock.ErrLost) {
@@ -290,19 +314,22 @@ func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, e
 	if err != nil {
 		return false, m.failedNodes(err)
 	}
-	said := &redlock.QuorumError{Quorum: status.Quorum, Outcome: redlock.ErrLost}
-	for _, n := range status.Nodes {
-		vote := redlock.VoteRefused
+	var v votes
+	var granted []int
+	var failures []error
+	for i, n := range status.Nodes {
 		switch {
 		case n.Err != nil:
-			vote = redlock.VoteFailed
+			failures = append(failures, nodeError(i, n.Err))
 		case n.Token() == value && value != "":
-			vote = redlock.VoteGranted
-			said.Granted++
+			granted = append(granted, i)
+		default:
+			v.refused = append(v.refused, i)
 		}
-		said.Nodes = append(said.Nodes, redlock.NodeError{Vote: vote, Err: n.Err})
 	}
-	return said.Granted >= said.Quorum, votesIn(said, len(said.Nodes)).err()
+	nodes := m.redsync.lists()
+	v.held, v.failures = nodes.majorities(v.refused) > 0, errors.Join(failures...)
+	return nodes.quorum(granted), v.err()
 }
 
 // resume extends the lock that is held under a value, and returns it.
@@ -330,7 +357,7 @@ func (m *Mutex) begin() (*redlock.Locker, []redlock.LockOption, error) {
 	options := []redlock.LockOption{
 		redlock.WithTTL(ttl),
 		redlock.WithDriftFactor(m.driftFactor),
-		redlock.WithMinValidity(m.minValidity(locker, ttl)),
+		redlock.WithMinValidity(m.minValidity(ttl)),
 		compat.WithRules(m.like()),
 	}
 	return locker, options, nil
@@ -359,22 +386,15 @@ func (m *Mutex) draw() (string, error) {
 }
 
 // minValidity returns what is left of the lock after a try that took as long as it may.
-func (m *Mutex) minValidity(locker *redlock.Locker, ttl time.Duration) time.Duration {
+func (m *Mutex) minValidity(ttl time.Duration) time.Duration {
 	if m.timeoutFactor >= 1 {
 		return 0
 	}
 	timeout := max(time.Duration(float64(ttl)*m.timeoutFactor), minTimeout)
-	if !hasConnected(locker) { // The program's own client would usually be connected by now.
+	if !m.redsync.core.hasConnected() { // The program's own client would usually be connected by now.
 		timeout *= connectingTrips
 	}
 	return max(ttl-clock.Drift(ttl, m.driftFactor)-timeout, 0)
-}
-
-// hasConnected reports whether the Locker has ever had a connection to most nodes.
-func hasConnected(locker *redlock.Locker) bool {
-	nodes := locker.Nodes()
-	all := len(nodes)
-	return len(slices.DeleteFunc(nodes, func(n pool.Stat) bool { return n.Connects == 0 })) > all/2
 }
 
 func orBackground(ctx context.Context) context.Context {

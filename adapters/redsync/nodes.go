@@ -71,6 +71,7 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 		return node{}, err
 	case config.Redigo != nil:
 		n.identity, n.relay = config.Redigo, relay.New(p)
+		compat.SetTarget(&config, config.Redigo) // The previous list may have the pool that is replaced here.
 		config.Redigo = &redigo.Pool{DialContext: redigoDialer(p, number, n.relay), MaxConnLifetime: config.Redigo.MaxConnLifetime}
 	case !ours:
 		config = following(p, number, config)

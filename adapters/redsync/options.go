@@ -19,7 +19,7 @@ const (
 // defaultOptions returns the options of the Locker that go before those of the program. The
 // failover guard keeps its short node timeout, with which it leaves a hung master sooner.
 func defaultOptions(own []redlock.Option) []redlock.Option {
-	if compat.GuardsOf(own).Failover {
+	if g := compat.GuardsOf(own); g.Failover || g.PreviousFailover {
 		return []redlock.Option{compat.WithEvenNodes()}
 	}
 	return []redlock.Option{compat.WithEvenNodes(), redlock.WithNodeTimeout(replyTimeout)}

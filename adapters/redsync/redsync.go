@@ -40,6 +40,12 @@ func New(pools ...redis.Pool) *Redsync { return newRedsync(pools, true) }
 // NewWithOptions is [New] with options of package redlock: [redlock.WithNodeTimeout],
 // [redlock.WithRestartGuard], [redlock.WithFailoverGuard], [redlock.WithLogger] and [redlock.WithObserver].
 // It shares nothing with others. The options of a mutex go before those about locks.
+//
+// To move to other nodes, pass [redlock.WithPrevious] with a Locker on the earlier ones. For a server
+// that is in both lists, make that Locker of the same redigo pool, go-redis client or address. A pool
+// that works as [redis.Through] describes cannot be in both lists with the same keys. In errors, the
+// nodes that only the previous list has are numbered from len(pools) on, so do not use the number
+// of a node as an index of pools.
 func NewWithOptions(pools []redis.Pool, opts ...redlock.Option) *Redsync {
 	return newRedsync(pools, false, opts...)
 }
@@ -91,12 +97,12 @@ func (h *handle) start() (*redlock.Locker, error) {
 	return h.core.locker, nil
 }
 
-// nodes returns how many there are.
-func (h *handle) nodes() int {
+// lists returns the lists of nodes, which are empty if there is no Locker.
+func (h *handle) lists() lists {
 	if h == nil || h.core == nil {
-		return 0
+		return lists{}
 	}
-	return len(h.core.nodes)
+	return h.core.lists
 }
 
 // awaitRelays gives the releases of a name a few round trips to pass through the program's pools. The
