@@ -51,6 +51,7 @@
 //	redlock.cleanups.pending                   keys that are still to be deleted; needs [Observer.Track]
 //	redlock.node.up{node}                      0 if calls to the node fail at once; missing until the first call
 //	redlock.node.quarantined{node}             1 if a guard keeps the node from granting locks
+//	redlock.nodes.differ                       refusals by a holder that has another number of nodes: a lock can have two holders
 //
 // They follow the metrics of adapters/prometheus. That package also has the quorum margin and the
 // causes of node errors, and its dashboard and alerts need its own metrics.

@@ -28,9 +28,9 @@ type metrics struct {
 	locker     atomic.Pointer[redlock.Locker]
 	unregister func() error
 
-	acquisitions, attempts, renewals, releases, losses, votes, cleanups metric.Int64Counter
-	wait, hold, validity, operation                                     metric.Float64Histogram
-	pending, up, quarantined                                            metric.Int64ObservableGauge
+	acquisitions, attempts, renewals, releases, losses, votes, cleanups, differ metric.Int64Counter
+	wait, hold, validity, operation                                             metric.Float64Histogram
+	pending, up, quarantined                                                    metric.Int64ObservableGauge
 
 	mu    sync.Mutex // It guards nodes.
 	nodes map[string]health
@@ -69,6 +69,7 @@ func newMetrics(meter metric.Meter, own attribute.KeyValue, label func(string) s
 		losses:       counter("redlock.locks.lost", "{lock}", "Locks that ended before they were released."),
 		votes:        counter("redlock.votes", "{vote}", "Votes of nodes when the result was certain."),
 		cleanups:     counter("redlock.cleanups", "{cleanup}", "Cleanups that ended: the keys were deleted, or expired."),
+		differ:       counter("redlock.nodes.differ", "{refusal}", "Refusals by a holder that has another number of nodes, so that a lock can have two holders."),
 		wait:         histogram("redlock.wait.duration", shortTimes, "How long calls that acquire a lock took, with any result."),
 		hold:         histogram("redlock.hold.duration", longTimes, "How long locks were held, until released or lost."),
 		validity:     histogram("redlock.release.validity", longTimes, "Validity left when a lock was released."),
@@ -120,6 +121,8 @@ func (m *metrics) observe(ctx context.Context, e redlock.Event) {
 			r = deleted
 		}
 		m.cleanups.Add(ctx, 1, m.with(nil, keyNode.String(text(e.Node)), r.attribute()))
+	case redlock.NodesDiffer:
+		m.differ.Add(ctx, 1, m.with(nil))
 	case redlock.NodeChanged:
 		m.changed(e)
 	}

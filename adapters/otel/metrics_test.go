@@ -129,3 +129,20 @@ func TestNilOptionsAndProvidersAreRefused(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrConfig)
 	}
 }
+
+func TestAHolderWithAnotherNumberOfNodesIsCounted(t *testing.T) {
+	bubble(t, func(t *testing.T, s *scene) {
+		s.observer.Observe(s.caller, redlock.NodesDiffer{Names: []string{"job"}, Ours: 1, Theirs: 3})
+		assert.Subset(t, s.series(), map[string]float64{"nodes.differ{}": 1})
+	})
+}
+
+func TestAServerUnderTwoPrefixesHasTwoSeries(t *testing.T) {
+	bubble(t, func(t *testing.T, s *scene) {
+		s.connect(s.node.Addr(), redlock.WithKeyPrefix("lock:"), redlock.WithPrevious(s.locker))
+		s.acquire("job")
+		assert.Subset(t, s.series(), map[string]float64{
+			"votes{node=n,vote=granted}": 1, "votes{node=n (previous),vote=granted}": 1, "node.up{node=n}": 1, "node.up{node=n (previous)}": 1,
+		})
+	})
+}

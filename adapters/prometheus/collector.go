@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -52,7 +53,7 @@ func New(locker string, opts ...Option) *Collector {
 }
 
 // Track makes the Collector ask l, the Locker that it observes, for what no event
-// tells: [redlock.Locker.CleanupsPending].
+// tells: [redlock.Locker.CleanupsPending], and which nodes are in which list during a move.
 func (c *Collector) Track(l *redlock.Locker) { c.locker.Store(l) }
 
 // Observe counts an event.
@@ -79,6 +80,8 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 		c.released(e)
 	case redlock.CleanedUp:
 		c.nodes.get(e.Node).cleanedUp(e.Deleted)
+	case redlock.NodesDiffer:
+		c.differ.Inc()
 	case redlock.NodeChanged:
 		if e.Kind == pool.Quarantined {
 			c.nodes.get(e.Node).quarantine(c.nodes.now() + e.For)
@@ -119,12 +122,23 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	for _, v := range c.all {
 		v.Collect(ch)
 	}
-	servers := make(map[string]uint64)
+	var lists [][]pool.Stat
 	if l := c.locker.Load(); l != nil {
 		ch <- prometheus.MustNewConstMetric(c.cleaningUp, prometheus.GaugeValue, float64(l.CleanupsPending()))
-		for _, s := range l.Nodes() {
-			servers[text(s.Addr)] = s.Identity.Server
-		}
+		lists = listsOf(l)
 	}
-	c.nodes.collect(ch, servers)
+	c.nodes.collect(ch, lists)
+}
+
+// listsOf returns the nodes of each list of which a lock needs a majority.
+func listsOf(l *redlock.Locker) (lists [][]pool.Stat) {
+	stats := l.Nodes()
+	for _, positions := range compat.Lists(l) {
+		var list []pool.Stat
+		for _, i := range positions {
+			list = append(list, stats[i])
+		}
+		lists = append(lists, list)
+	}
+	return lists
 }

@@ -37,6 +37,7 @@
 //	redlock_node_up{node}                        0 if calls to the node fail at once; missing until the first call
 //	redlock_node_quarantined{node}               1 if the restart guard or the failover guard keeps the node from granting locks
 //	redlock_nodes                                nodes that the Locker is configured with
+//	redlock_nodes_differ_total                   refusals by a holder that has another number of nodes: a lock can have two holders
 //	redlock_quorum_margin                        how many more nodes can fail before no lock can be acquired; negative: none can
 //
 // If the caller's context ended, the result is what the last attempt met: no_quorum or taken.
@@ -47,4 +48,8 @@
 //
 // The margin counts a node while it is up, not in quarantine, and has not replied to an
 // attempt with an error of its own (READONLY, OOM and the like) in the last five minutes.
+//
+// With [redlock.WithPrevious], redlock_quorum_margin and redlock_nodes describe the list that has the
+// smaller margin. That needs [Collector.Track]: without it both lists count as one, and the margin
+// can be too high. The label of a node that only the previous list has ends in " (previous)".
 package redlockprom

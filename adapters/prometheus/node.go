@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -143,27 +144,48 @@ func (n *nodes) describe(ch chan<- *prometheus.Desc) {
 	ch <- n.left
 }
 
-// collect sends the figures of the nodes. Those that lead to one of the servers have one vote together.
-func (n *nodes) collect(ch chan<- prometheus.Metric, servers map[string]uint64) {
+// collect sends the figures of the nodes. If the Locker is not tracked, lists is nil, and all nodes
+// count as one list.
+func (n *nodes) collect(ch chan<- prometheus.Metric, lists [][]pool.Stat) {
 	gauge := func(desc *prometheus.Desc, value int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), labels...)
 	}
-	at, able, counted := n.now(), 0, make(map[uint64]bool)
+	at, able := n.now(), make(map[string]bool)
 	for key, value := range n.seen.Range {
 		name, node := key.(string), value.(*node)
 		if state := node.state.Load(); state != stateUnknown {
 			gauge(n.up, oneIf(state == stateUp), name)
 		}
 		gauge(n.quarantined, oneIf(node.isQuarantined(at)), name)
-		if server := servers[name]; node.able(at) && !counted[server] {
-			able++
+		if node.able(at) {
+			able[name] = true
+		}
+	}
+	size := int(n.size.Load())
+	if size == 0 {
+		return
+	}
+	margin := len(able) - (size/2 + 1)
+	for i, list := range lists {
+		// In a tie the longer list counts, because the alerts accept a margin of 0 for a single node.
+		if m := marginOf(list, able); i == 0 || m < margin || m == margin && len(list) > size {
+			size, margin = len(list), m
+		}
+	}
+	gauge(n.configured, size)
+	gauge(n.left, margin)
+}
+
+// marginOf returns how many more nodes of a list can fail. Those that lead to one server have one vote together.
+func marginOf(list []pool.Stat, able map[string]bool) int {
+	votes, counted := 0, make(map[uint64]bool)
+	for _, s := range list {
+		if server := s.Identity.Server; able[text(s.Addr)] && !counted[server] {
+			votes++
 			counted[server] = server != 0 // 0: unknown
 		}
 	}
-	if size := int(n.size.Load()); size > 0 {
-		gauge(n.configured, size)
-		gauge(n.left, able-(size/2+1))
-	}
+	return votes - (len(list)/2 + 1)
 }
 
 func oneIf(yes bool) int {

@@ -157,3 +157,55 @@ func TestANodeThatWasNeverReachedIsDown(t *testing.T) {
 		assert.InDelta(t, 0, read.value("redlock_node_up{node="+cluster.Node(2).Addr()+"}"), 0)
 	})
 }
+
+// plainLocker returns a Locker on some nodes of the cluster that nobody observes.
+func plainLocker(t *testing.T, cluster *redlocktest.Cluster, addrs []string) *redlock.Locker {
+	t.Helper()
+	locker, err := redlock.New(addrs, redlock.WithDialer(cluster.Dial))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, locker.Close()) })
+	return locker
+}
+
+func TestTheMarginOfAMoverIsThatOfTheWorseList(t *testing.T) {
+	for name, prefix := range map[string]string{"shared nodes": "", "servers under two prefixes": "lock:"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cluster := redlocktest.StartPiped(t, 5)
+				c, read := newCollector(t)
+				locker := newLocker(t, cluster, c, redlock.WithKeyPrefix(prefix), redlock.WithPrevious(plainLocker(t, cluster, cluster.Addrs()[2:])))
+				assert.Subset(t, read.all(), map[string]float64{"redlock_nodes": 3, "redlock_quorum_margin": 1})
+
+				cluster.Node(0).Stop()
+				cluster.Node(1).Stop()
+				work(t, locker, 5*time.Second)
+				assert.Subset(t, read.all(), map[string]float64{"redlock_nodes": 5, "redlock_quorum_margin": 0})
+
+				require.NoError(t, cluster.Node(0).Restart())
+				require.NoError(t, cluster.Node(1).Restart())
+				cluster.Node(3).Stop()
+				cluster.Node(4).Stop()
+				work(t, locker, 5*time.Second)
+				all, node := read.all(), "redlock_node_up{node="+cluster.Node(4).Addr()
+				assert.Subset(t, all, map[string]float64{"redlock_nodes": 3, "redlock_quorum_margin": -1, node + "}": 0})
+				_, twoSeries := all[node+" (previous)}"]
+				assert.Equal(t, prefix != "", twoSeries)
+			})
+		})
+	}
+}
+
+func TestAHolderWithAnotherNumberOfNodesIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := redlocktest.StartPiped(t, 3)
+		c, read := newCollector(t)
+		locker := newLocker(t, cluster, c)
+		_, err := plainLocker(t, cluster, cluster.Addrs()[:1]).TryAcquire(t.Context(), "job")
+		require.NoError(t, err)
+		assert.InDelta(t, 0, read.value("redlock_nodes_differ_total"), 0)
+		_, err = locker.TryAcquire(t.Context(), "job")
+		require.NoError(t, err, "the lock has two holders")
+		synctest.Wait()
+		assert.InDelta(t, 1, read.value("redlock_nodes_differ_total"), 0)
+	})
+}

@@ -35,8 +35,9 @@ type vectors struct {
 	votes, errors, cleanups                  *prometheus.CounterVec // by node
 	all                                      []prometheus.Collector
 
-	tried [len(results)]prometheus.Counter
-	took  [len(operations)]prometheus.Observer
+	differ prometheus.Counter
+	tried  [len(results)]prometheus.Counter
+	took   [len(operations)]prometheus.Observer
 
 	cleaningUp *prometheus.Desc
 }
@@ -64,6 +65,8 @@ func newVectors(own prometheus.Labels) vectors {
 	v.votes = counter("redlock_votes_total", "Votes of nodes when the result was certain.", "node", "vote")
 	v.errors = counter("redlock_node_errors_total", "Failed and unknown votes, by cause.", "node", "kind")
 	v.cleanups = counter("redlock_cleanups_total", "Cleanups that ended: the keys were deleted, or expired.", "node", "result")
+
+	v.differ = counter("redlock_nodes_differ_total", "Refusals by a holder that has another number of nodes, so that a lock can have two holders.").WithLabelValues()
 
 	attempts := counter("redlock_attempts_total", "Attempts to acquire a lock, by result.", "result")
 	for i, label := range results {
