@@ -224,3 +224,15 @@ func TestAKeyThatIsNoReplicasLockIsLoggedAsAFailure(t *testing.T) {
 		require.Equal(t, []slog.Level{slog.LevelError, slog.LevelError}, s.logged())
 	})
 }
+
+func TestAReplicaThatMovesToAnotherPrefixDoesNotRepeatTheRunsOfAnOldOne(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		old, mover := s.locker(30*time.Second), s.locker(30*time.Second, redlock.WithKeyPrefix("jobs:"), redlock.WithPrevious(s.connect()))
+		// The old replica is due at 10 s and 70 s, and the mover at 15 s and 65 s.
+		s.start(gocron.WithDistributedLocker(old), replica{first: 10 * time.Second, every: time.Minute})
+		s.start(gocron.WithDistributedLocker(mover), replica{first: 15 * time.Second, every: 50 * time.Second})
+		time.Sleep(100 * time.Second)
+		assert.Equal(t, seconds(10, 65), s.started())
+		assert.Empty(t, s.logged())
+	})
+}

@@ -3,6 +3,7 @@ package compat_test
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ type version struct {
 	queues  bool // whether its waiters queue on the nodes
 	sharing bool // whether it has readers, queues for permits, the failover guard and Redis Cluster
 	jobs    bool // whether it has DoOnce, and the failover guard on a cluster
+	moves   bool // whether it has WithPrevious
 }
 
 // versions are those that the current code must share nodes with. Each release adds one.
@@ -35,7 +37,9 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 	if kind == nodes.Embedded {
 		unavailable(t, "real nodes need redis-server or Docker")
 	}
-	current, c := buildPeer(t, repository, versions[len(versions)-1]), nodes.Start(t, 3)
+	latest := versions[len(versions)-1]
+	latest.moves = true
+	current, c, destination := buildPeer(t, repository, latest), nodes.Start(t, 3), nodes.Start(t, 1)
 	var quorum []server
 	for _, node := range c.Nodes() {
 		quorum = append(quorum, node)
@@ -46,6 +50,7 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 			earlier := buildPeer(t, checkout(t, v.commit), v)
 			upgrade := rollout{addrs: c.Addrs(), servers: quorum, from: earlier, to: current}
 			t.Run("readers and an earlier writer exclude each other", upgrade.testReaders)
+			t.Run("a mover and the earlier version exclude each other", func(t *testing.T) { upgrade.testMove(t, v, destination.Addrs()) })
 			if v.queues {
 				t.Run("readers and an earlier writer wake each other", upgrade.testReadersWaiting)
 			}
@@ -156,6 +161,24 @@ func (r rollout) testExclusion(t *testing.T) {
 	holder.must("release", t.Name())
 	r.awaitKey(t, 0)
 	contender.must("try", t.Name())
+}
+
+// testMove lets the current version move away from the nodes of the earlier version v.
+func (r rollout) testMove(t *testing.T, v version, destination []string) {
+	const owner = "the-mover"
+	old := startPeer(t, r.from, r.addrs)
+	mover := startPeer(t, r.to, destination, "PREVIOUS_NODES="+strings.Join(r.addrs, ","), "MOVER="+owner)
+	token := mover.must("try", t.Name()).Token
+	r.awaitKey(t, len(r.addrs))
+	if refusal := old.refused("try", t.Name()); v.queues { // The errors of the first version name no holder.
+		require.Contains(t, refusal.Error, owner)
+	}
+	require.Equal(t, owner, old.must("resume", t.Name(), token).Owner)
+
+	mover.must("release", t.Name())
+	r.awaitKey(t, 0)
+	old.must("try", t.Name())
+	mover.refused("try", t.Name())
 }
 
 func (r rollout) testJob(t *testing.T) {

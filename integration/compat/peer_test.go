@@ -71,6 +71,9 @@ func buildPeer(t *testing.T, dir string, v version) (program string) {
 	if v.jobs {
 		args = append(args, filepath.Join(testdata, "jobs.go"))
 	}
+	if v.moves {
+		args = append(args, filepath.Join(testdata, "moving.go"))
+	}
 	run(t, dir, "go", args...)
 	return program
 }
@@ -86,6 +89,7 @@ type peer struct {
 // A reply mirrors the type of that name in testdata/peer.go.
 type reply struct {
 	Token string
+	Owner string
 	Fence uint64
 	Taken bool
 	Ran   bool
@@ -139,9 +143,10 @@ func (p *peer) must(request ...string) reply {
 }
 
 // refused sends a request, and fails the test unless the lock is taken.
-func (p *peer) refused(request ...string) {
+func (p *peer) refused(request ...string) reply {
 	p.t.Helper()
 	p.send(request...)
 	r := p.receive()
 	require.True(p.t, r.Taken, "%v: %+v", request, r)
+	return r
 }

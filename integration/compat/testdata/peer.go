@@ -17,6 +17,7 @@ import (
 
 type reply struct {
 	Token string
+	Owner string
 	Fence uint64
 	Taken bool
 	Ran   bool
@@ -24,7 +25,7 @@ type reply struct {
 	Error string
 }
 
-// What not every version can do is added by sharing.go and jobs.go, which are built only with those that can.
+// What not every version can do is added by sharing.go, jobs.go and moving.go, which are built only with those that can.
 var (
 	options []redlock.Option
 	verbs   = map[string]func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error){}
@@ -74,7 +75,7 @@ func main() {
 			r = reply{Taken: errors.Is(err, redlock.ErrTaken), Pause: pauseOf(err), Error: err.Error()}
 		} else if lock != nil {
 			held[name] = lock
-			r = reply{Token: lock.Token(), Fence: lock.FencingToken()}
+			r = reply{Token: lock.Token(), Owner: lock.Owner(), Fence: lock.FencingToken()}
 		}
 		if err := json.NewEncoder(os.Stdout).Encode(r); err != nil {
 			log.Fatal(err)

@@ -14,7 +14,7 @@ import (
 // failover guard, with that key prefix.
 func init() {
 	if prefix := os.Getenv("GUARDED_PREFIX"); prefix != "" {
-		options = []redlock.Option{redlock.WithKeyPrefix(prefix), redlock.WithFailoverGuard(time.Hour)}
+		options = append(options, redlock.WithKeyPrefix(prefix), redlock.WithFailoverGuard(time.Hour))
 	}
 	pauseOf = func(err error) time.Duration {
 		if refusal := new(redlock.QuorumError); errors.As(err, &refusal) {
