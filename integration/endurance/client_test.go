@@ -33,6 +33,8 @@ type client struct {
 	Source  netip.Addr // If it is valid, the client connects to the nodes from this address.
 
 	RestartGuard, FailoverGuard time.Duration
+
+	Previous *client // If it is set, the client is moving from these nodes, guards and key prefix.
 }
 
 const (
@@ -51,14 +53,7 @@ var uses = []func(context.Context, *redlock.Locker, witness){
 	oneLock, severalLocks, oneAttempt, lead, onePermit, readOrWrite, readOrWrite,
 }
 
-func playClient(text string) error {
-	var c client
-	if err := json.Unmarshal([]byte(text), &c); err != nil {
-		return err
-	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer cancel()
-	fmt.Println("ready")
+func (c client) newLocker() (*redlock.Locker, error) {
 	opts := []redlock.Option{
 		redlock.WithTTL(ttl), redlock.WithFencing(true),
 		redlock.WithRestartGuard(c.RestartGuard), redlock.WithFailoverGuard(c.FailoverGuard),
@@ -68,7 +63,26 @@ func playClient(text string) error {
 		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.Source, 0))}
 		opts = append(opts, redlock.WithDialer(dialer.DialContext))
 	}
-	locker, err := redlock.New(c.Nodes, opts...)
+	if c.Previous != nil {
+		previous, err := c.Previous.newLocker()
+		if err != nil {
+			return nil, err
+		}
+		defer previous.Close()
+		opts = append(opts, redlock.WithPrevious(previous))
+	}
+	return redlock.New(c.Nodes, opts...)
+}
+
+func playClient(text string) error {
+	var c client
+	if err := json.Unmarshal([]byte(text), &c); err != nil {
+		return err
+	}
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer cancel()
+	fmt.Println("ready")
+	locker, err := c.newLocker()
 	if err != nil {
 		return err
 	}

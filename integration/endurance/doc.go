@@ -13,4 +13,8 @@
 //     TTLs. Its masters do not crash, because it could then forget locks.
 //   - A cluster with the failover guard has crashes, lost data and partitions. It is skipped where
 //     the network cannot be cut.
+//
+// Beside them, four more processes move from a Sentinel group to three nodes with another key
+// prefix, and roll back, again and again. Meanwhile the master crashes and nodes are lost. One move
+// with its rollback takes about a minute, and is completed however short LENGTH is.
 package endurance

@@ -101,6 +101,7 @@ func TestAnHourOfEverything(t *testing.T) {
 	} {
 		setups.Go(func() { t.Run(name, func(t *testing.T) { endure(t, start(t)) }) })
 	}
+	setups.Go(func() { t.Run("move", moveAndRollBack) })
 	setups.Wait()
 }
 

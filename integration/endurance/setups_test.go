@@ -119,18 +119,24 @@ func sentinelGroup(t *testing.T) setup {
 	t.Helper()
 	g, err := servers.For(t).Group("locks", 1, 3)
 	require.NoError(t, err)
-	url := "redis+sentinel://" + strings.Join(servers.Addrs(g.Sentinels), ",") + "/locks"
 	return setup{
-		client:    client{Nodes: []string{url}, FailoverGuard: ttl},
+		client:    clientOfGroup(g),
 		processes: 4,
-		faults:    []func() error{func() error { return crashMaster(g) }},
-		servers:   []server{g.Master, g.Replicas[0]},
+		faults: []func() error{func() error {
+			time.Sleep(min(*length*5/6, 15*ttl)) // Locks must be used between the pauses of the guard.
+			return crashMaster(g)
+		}},
+		servers: []server{g.Master, g.Replicas[0]},
 	}
+}
+
+func clientOfGroup(g *servers.Group) client {
+	url := "redis+sentinel://" + strings.Join(servers.Addrs(g.Sentinels), ",") + "/locks"
+	return client{Nodes: []string{url}, FailoverGuard: ttl}
 }
 
 // crashMaster kills a master whose replica has missed the last second.
 func crashMaster(g *servers.Group) error {
-	time.Sleep(min(*length*5/6, 15*ttl)) // Locks must be used between the pauses of the guard.
 	master, replica, err := roles(g)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 // valid. So it can tell two holders at once from a holder whose lock has ended, and who has not noticed yet.
 type witness struct {
 	conn redis.Conn
-	name string // of this client
+	name string // of this client: that of its process, a dot and a number
 }
 
 // enter takes the end of the caller's validity, by the clock that this machine's processes share, and its fencing number,
@@ -39,6 +39,7 @@ else
   if reader then verdict = reader .. ' reads' end
 end
 redis.call('INCR', 'entered')
+redis.call('INCR', 'entered:' .. string.match(ARGV[1], '^[^.]*')) -- for each process
 if verdict ~= 'ok' then redis.call('RPUSH', 'violations', KEYS[1] .. ': ' .. ARGV[1] .. ' enters with number ' .. ARGV[3] .. ', but ' .. verdict) end
 return verdict`)
 
