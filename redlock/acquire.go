@@ -28,7 +28,7 @@ const maxNames = 128
 //     WithMaxWait, the error is also context.DeadlineExceeded, as if the caller had waited
 //   - ErrConfig if the name or an option makes no sense, and ErrClosed after Close.
 func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
-	return l.lock(ctx, []string{name}, opts, true)
+	return l.lock(ctx, []string{name}, &l.config.Lock, opts, true)
 }
 
 // TryAcquire makes exactly one attempt. It returns ErrTaken when others hold the lock and ErrNoQuorum when too few nodes
@@ -38,7 +38,7 @@ func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (
 // Contenders that try in the same moment can split the votes. Then each of them gets ErrTaken. Where one must get the
 // lock, use Acquire or Do with [WithMaxWait], or [Locker.DoOnce] for a job that starts on many replicas at once.
 func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
-	return l.lock(ctx, []string{name}, opts, false)
+	return l.lock(ctx, []string{name}, &l.config.Lock, opts, false)
 }
 
 // AcquireAll gets the locks on all names at once, as one [Lock], or none of them, waiting as [Locker.Acquire] does.
@@ -49,12 +49,12 @@ func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption
 //
 // As with Acquire, the lock ends before its TTL is over unless you renew it.
 func (l *Locker) AcquireAll(ctx context.Context, names []string, opts ...LockOption) (*Lock, error) {
-	return l.lock(ctx, slices.Clone(names), opts, true)
+	return l.lock(ctx, slices.Clone(names), &l.config.Lock, opts, true)
 }
 
 // TryAcquireAll is AcquireAll with exactly one attempt. The error's Held tells which of the names others hold.
 func (l *Locker) TryAcquireAll(ctx context.Context, names []string, opts ...LockOption) (*Lock, error) {
-	return l.lock(ctx, slices.Clone(names), opts, false)
+	return l.lock(ctx, slices.Clone(names), &l.config.Lock, opts, false)
 }
 
 // Resume takes over a lock from another process, which passes on the names and the [Lock.Token].
@@ -77,7 +77,7 @@ func (l *Locker) TryAcquireAll(ctx context.Context, names []string, opts ...Lock
 // A late command of the previous holder can set a key on a node after the new holder has released
 // the lock, also within a minimum hold. Such a key is not cleaned up, and ends with its TTL.
 func (l *Locker) Resume(ctx context.Context, names []string, token string, opts ...LockOption) (*Lock, error) {
-	t, err := l.begin(ctx, "renew", slices.Clone(names), append(slices.Clip(opts), config.Exclusive("a resumed lock")))
+	t, err := l.begin(ctx, "renew", slices.Clone(names), &l.config.Lock, append(slices.Clip(opts), config.Exclusive("a resumed lock")))
 	if err != nil {
 		return nil, err
 	}
@@ -119,8 +119,8 @@ type target struct {
 	permit    *permit       // set if the lock is a permit of a semaphore
 }
 
-func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, waits bool) (*Lock, error) {
-	t, err := l.begin(ctx, "acquire", names, opts)
+func (l *Locker) lock(ctx context.Context, names []string, defaults *config.Lock, opts []LockOption, waits bool) (*Lock, error) {
+	t, err := l.begin(ctx, "acquire", names, defaults, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -139,12 +139,12 @@ func (l *Locker) lock(ctx context.Context, names []string, opts []LockOption, wa
 }
 
 // begin begins a method, unless there is a reason to send nothing. Without an error, ops.Done ends the method.
-func (l *Locker) begin(ctx context.Context, op string, names []string, opts []LockOption) (*target, error) {
+func (l *Locker) begin(ctx context.Context, op string, names []string, defaults *config.Lock, opts []LockOption) (*target, error) {
 	ended := lockctx.Ended(ctx) // first: it panics if ctx is nil
 	if !l.ops.Enter() {
 		return nil, ErrClosed
 	}
-	t, err := l.target(ctx, names, opts)
+	t, err := l.target(ctx, names, defaults, opts)
 	if err == nil && ended != nil {
 		err = l.nothingSent(op, t.names).endedBy(ended).err()
 	}
@@ -155,10 +155,10 @@ func (l *Locker) begin(ctx context.Context, op string, names []string, opts []Lo
 	return t, nil
 }
 
-func (l *Locker) target(ctx context.Context, names []string, opts []LockOption) (*target, error) {
-	t := &target{config: &l.config.Lock, caller: ctx, asked: l.now()}
+func (l *Locker) target(ctx context.Context, names []string, defaults *config.Lock, opts []LockOption) (*target, error) {
+	t := &target{config: defaults, caller: ctx, asked: l.now()}
 	if len(opts) > 0 {
-		own := l.config.Lock
+		own := *defaults
 		for i, o := range opts {
 			if o == nil {
 				return nil, config.Errorf("option %d is nil", i+1)

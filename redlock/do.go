@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redquorum/go-redlock/internal/lockctx"
 )
@@ -26,14 +27,14 @@ import (
 // [Locker.Shutdown] ends fn's context, too, and waits until fn returns. [Locker.Close] ends the lock as well: then Do
 // returns fn's error joined with ErrClosed. fn must call neither.
 func (l *Locker) Do(ctx context.Context, name string, fn func(ctx context.Context, lock *Lock) error, opts ...LockOption) error {
-	return l.DoAll(ctx, []string{name}, fn, opts...)
+	return l.do(ctx, func(ctx context.Context) (*Lock, error) { return l.lock(ctx, []string{name}, &l.renewing, opts, true) }, fn)
 }
 
 // DoAll is [Locker.Do] for several names, which it acquires as [Locker.AcquireAll] does.
 func (l *Locker) DoAll(ctx context.Context, names []string, fn func(ctx context.Context, lock *Lock) error, opts ...LockOption) error {
-	return l.DoWith(ctx, func(ctx context.Context, opts ...LockOption) (*Lock, error) {
-		return l.AcquireAll(ctx, names, opts...)
-	}, fn, opts...)
+	return l.do(ctx, func(ctx context.Context) (*Lock, error) {
+		return l.lock(ctx, slices.Clone(names), &l.renewing, opts, true)
+	}, fn)
 }
 
 // DoWith is [Locker.Do] for any other way to get a lock of this Locker, such as [Locker.Resume]. It
@@ -43,6 +44,12 @@ func (l *Locker) DoWith(
 	ctx context.Context, acquire func(ctx context.Context, opts ...LockOption) (*Lock, error),
 	fn func(ctx context.Context, lock *Lock) error, opts ...LockOption,
 ) error {
+	opts = append([]LockOption{WithAutoRenew(true)}, opts...)
+	return l.do(ctx, func(ctx context.Context) (*Lock, error) { return acquire(ctx, opts...) }, fn)
+}
+
+// do runs fn under the lock that acquire gets. One context serves both: Shutdown ends it, and later the lock does, too.
+func (l *Locker) do(ctx context.Context, acquire func(context.Context) (*Lock, error), fn func(context.Context, *Lock) error) error {
 	if !l.jobs.Enter() {
 		return ErrClosed
 	}
@@ -53,9 +60,10 @@ func (l *Locker) DoWith(
 	defer cancel(nil)
 	defer context.AfterFunc(l.jobs.Closing, func() { cancel(ErrClosed) })() //nolint:contextcheck // there are two
 
-	k, err := acquire(ctx, append([]LockOption{WithAutoRenew(true)}, opts...)...)
+	k, err := acquire(ctx)
 	switch {
 	case err == nil:
+		ctx, _ = k.tie(ctx, cancel) // The release removes the follower.
 		return k.guard(ctx, fn)
 	case errors.Is(err, ErrClosed) && (l.isClosed() || l.jobs.Closing.Err() != nil):
 		return ErrClosed // and not what the last attempt met
@@ -65,12 +73,10 @@ func (l *Locker) DoWith(
 
 // guard runs fn under the lock. There is no recover: a panic goes on to the caller with its own stack.
 func (k *Lock) guard(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (err error) {
-	guarded, cancel := k.Context(ctx)
-	defer cancel()
 	defer func() {
 		// Release even if ctx has ended: the node timeout bounds that. An unconfirmed release is no
 		// error: the keys end with their TTL. With a minimum hold, that may be too early.
-		early := k.locker.now()+k.Validity() < k.attempt.began+k.config.MinHold
+		early := k.config.MinHold > 0 && k.locker.now()+k.Validity() < k.attempt.began+k.config.MinHold
 		failed := k.Release(context.WithoutCancel(ctx))
 		if errors.Is(failed, ErrLost) || errors.Is(failed, ErrClosed) || early && errors.Is(failed, ErrNoQuorum) {
 			if err != nil {
@@ -79,7 +85,7 @@ func (k *Lock) guard(ctx context.Context, fn func(ctx context.Context, lock *Loc
 			err = failed
 		}
 	}()
-	err = fn(guarded, k)
+	err = fn(ctx, k)
 	if errors.Is(err, ErrTaken) {
 		err = &innerError{k.names, err}
 	}

@@ -56,8 +56,8 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	waited    time.Duration // for others, before the attempt; 0: there were none
 	waitedFor string        // the key that they had or wanted
 
-	followers map[<-chan struct{}]context.CancelCauseFunc // contexts that end with the lock, by their Done
-	notifying sync.WaitGroup                              // calls of the observer about this lock; Release waits for them
+	followers followers
+	notifying sync.WaitGroup // calls of the observer about this lock; Release waits for them
 }
 
 // outbox is what is left to do when the mutex is free.
@@ -161,23 +161,27 @@ func (k *Lock) Done() <-chan struct{} {
 // ErrTaken at once. That also holds below [context.WithValue] and the contexts of nested locks. A
 // context with its own cancellation or deadline might be detached from the lock, and so it waits.
 func (k *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := lockctx.WithLock(parent, k)
-	k.step(func(time.Duration) {
-		if k.ended != nil {
-			cancel(k.ended)
-			return
-		}
-		if k.followers == nil {
-			k.followers = make(map[<-chan struct{}]context.CancelCauseFunc)
-		}
-		k.followers[ctx.Done()] = cancel
-	})
+	ctx, cancel := lockctx.WithCancelCause(parent)
+	ctx, f := k.tie(ctx, cancel)
 	return ctx, func() {
 		k.mu.Lock()
-		delete(k.followers, ctx.Done())
+		k.followers.remove(f)
 		k.mu.Unlock()
 		cancel(context.Canceled)
 	}
+}
+
+// tie makes a context of [lockctx.WithCancelCause] end with the lock.
+func (k *Lock) tie(ctx context.Context, cancel context.CancelCauseFunc) (context.Context, *follower) {
+	f := &follower{done: ctx.Done(), cancel: cancel}
+	k.step(func(time.Duration) {
+		if k.ended != nil {
+			cancel(k.ended)
+		} else {
+			k.followers.add(f)
+		}
+	})
+	return lockctx.Tie(ctx, k), f
 }
 
 // step does something to the lock as it is now: one whose deadline has passed is ended first.
@@ -231,8 +235,8 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 	if k.check.place != nil {
 		k.locker.checker.leave(k.check.place)
 	}
-	for _, cancel := range k.followers {
-		cancel(why)
+	for _, f := range k.followers {
+		f.cancel(why)
 	}
 	k.followers = nil
 	if loss, lost := why.(*lossError); lost { //nolint:errorlint // it is one of ours, and errors.As allocates

@@ -143,13 +143,18 @@ func (w *wait) attemptWhenAdmitted(ctx context.Context, try func(context.Context
 // ends or the Locker is closed first.
 func (l *Locker) whenAdmitted(ctx context.Context, try func(context.Context) (*Lock, *miss)) (*Lock, *miss) {
 	select {
-	case l.inFlight <- struct{}{}:
-		defer func() { <-l.inFlight }() // An adapter's function may panic.
-		return try(ctx)
-	case <-ctx.Done():
-	case <-l.ops.Closing.Done():
+	case l.inFlight <- struct{}{}: // This is much cheaper than the select below.
+	default:
+		select {
+		case l.inFlight <- struct{}{}:
+		case <-ctx.Done():
+			return nil, nil
+		case <-l.ops.Closing.Done():
+			return nil, nil
+		}
 	}
-	return nil, nil
+	defer func() { <-l.inFlight }() // An adapter's function may panic.
+	return try(ctx)
 }
 
 // tryOnce makes a single attempt.
@@ -181,7 +186,7 @@ func (w *wait) queueUp(ctx context.Context, key localKey) bool {
 func (w *wait) stepAside(key localKey) {
 	if w.isHead {
 		w.alone.learnFrom(w.local)
-		w.locker.localQueues.leave(key, w.local)
+		w.locker.localQueues.leave(key, w.local, true)
 		w.local, w.isHead = &w.alone, false
 	}
 }

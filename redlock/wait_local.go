@@ -41,9 +41,12 @@ func (t *target) localKey() localKey {
 
 // localQueue orders the callers with one localKey.
 type localQueue struct {
-	callers int           // guarded by localQueues.mu
-	head    chan struct{} // has a value while there is a head; the runtime lets senders in by their order
-	outage  time.Duration // used by the head only: since when no attempt has found a quorum; 0: the last one has
+	callers int // guarded by localQueues.mu
+	// head has a value while there is a head; the runtime lets senders in by their order. It is nil
+	// until a second caller comes, and that one makes it under localQueues.mu.
+	head chan struct{}
+
+	outage time.Duration // used by the head only: since when no attempt has found a quorum; 0: the last one has
 
 	// admitted is closed when the head has won a shared lock, and ends the queue. It is nil for writers.
 	admitted chan struct{}
@@ -121,15 +124,19 @@ func (q *localQueues) minSleep() time.Duration {
 // ended, stop was closed or the caller was admitted first; otherwise the caller must leave.
 func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct{}) (l *localQueue, isHead bool) {
 	q.mu.Lock()
-	l = q.byKey[key]
-	if l == nil {
-		l = &localQueue{head: make(chan struct{}, 1)}
+	if l = q.byKey[key]; l == nil {
+		defer q.mu.Unlock()
+		l = &localQueue{callers: 1}
 		if key.shared {
 			l.admitted = make(chan struct{})
 		}
 		q.byKey[key] = l
+		return l, true
 	}
-	l.callers++
+	if l.callers++; l.head == nil {
+		l.head = make(chan struct{}, 1)
+		l.head <- struct{}{} // for the first caller
+	}
 	q.mu.Unlock()
 	select {
 	case l.head <- struct{}{}:
@@ -138,7 +145,7 @@ func (q *localQueues) join(ctx context.Context, key localKey, stop <-chan struct
 	case <-stop:
 	case <-l.admitted:
 	}
-	q.forget(key, l)
+	q.leave(key, l, false)
 	return l, false
 }
 
@@ -152,6 +159,16 @@ func (q *localQueues) admit(key localKey, l *localQueue) {
 	}
 }
 
+// retire ends a local queue that has only its head, and reports whether it did. Later callers get a new one.
+func (q *localQueues) retire(key localKey, l *localQueue) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l.callers == 1 && q.byKey[key] == l {
+		delete(q.byKey, key)
+	}
+	return l.callers == 1
+}
+
 // length returns how many callers are in a local queue, its head included.
 func (q *localQueues) length(l *localQueue) int {
 	q.mu.Lock()
@@ -159,14 +176,12 @@ func (q *localQueues) length(l *localQueue) int {
 	return l.callers
 }
 
-// leave lets the next caller be the head.
-func (q *localQueues) leave(key localKey, l *localQueue) {
-	<-l.head
-	q.forget(key, l)
-}
-
-func (q *localQueues) forget(key localKey, l *localQueue) {
+// leave takes a caller out of the local queue. After the head, the next caller becomes the head.
+func (q *localQueues) leave(key localKey, l *localQueue, isHead bool) {
 	q.mu.Lock()
+	if isHead && l.head != nil {
+		<-l.head // It has a value, so this does not block.
+	}
 	l.callers--
 	empty := l.callers == 0
 	if empty && q.byKey[key] == l {

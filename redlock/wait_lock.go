@@ -104,7 +104,7 @@ func (w *lockWait) leave(k *Lock) {
 	case !won || !w.isHead:
 	case w.config.Shared:
 		l.localQueues.admit(w.localKey(), w.local)
-	default: // This is for those who give up before the next head has asked.
+	case !l.localQueues.retire(w.localKey(), w.local): // This is for those who give up before the next head has asked.
 		w.local.note(l.heldByOthers(w.target, w.names, w.config.TTL), l.now())
 	}
 	w.stepAside(w.localKey())

@@ -47,7 +47,7 @@ type permit struct {
 
 // acquirePermit implements [node.Permits].
 func (l *Locker) acquirePermit(ctx context.Context, name string, size int, opts []LockOption) (*Lock, error) {
-	t, err := l.begin(ctx, "acquire", []string{scripts.Permit(name, size)}, append(slices.Clip(opts), WithMinHold(0), config.Exclusive("a permit")))
+	t, err := l.begin(ctx, "acquire", []string{scripts.Permit(name, size)}, &l.config.Lock, append(slices.Clip(opts), WithMinHold(0), config.Exclusive("a permit")))
 	if err != nil {
 		return nil, err
 	}

@@ -19,13 +19,34 @@ type checking struct {
 	owing  lease.Set     // the nodes that have not answered a check yet
 }
 
+// A follower is a context that ends with a lock.
+type follower struct {
+	done   <-chan struct{}
+	cancel context.CancelCauseFunc
+	index  int // in the lock's followers
+}
+
+// followers is a set, which the lock's mutex guards. A map would cost each call of Do much more.
+type followers []*follower
+
+func (s *followers) add(f *follower) { f.index, *s = len(*s), append(*s, f) }
+
+// remove does nothing if f has been removed before.
+func (s *followers) remove(f *follower) {
+	all, last := *s, len(*s)-1
+	if f.index <= last && all[f.index] == f {
+		all[f.index], all[last].index = all[last], f.index
+		all[last], *s = nil, all[:last]
+	}
+}
+
 // isWatchedLocked reports whether somebody would be told of a loss, through Done or a context. It
 // forgets the contexts that it finds to have ended with their parent.
 func (k *Lock) isWatchedLocked() bool {
-	for done := range k.followers {
+	for len(k.followers) > 0 {
 		select {
-		case <-done:
-			delete(k.followers, done)
+		case <-k.followers[0].done:
+			k.followers.remove(k.followers[0])
 		default:
 			return k.held
 		}
@@ -238,10 +259,7 @@ func (c *checker) keepSweeping() {
 		case noSweep:
 			return
 		case sweepWanted:
-			left, pause = nil, 0
-			for k := range c.locker.watched.Range {
-				left = append(left, k.(*Lock))
-			}
+			left, pause = c.locker.timers.deadlines.Items(), 0
 		case sweepUnderWay:
 		}
 		before := len(left)

@@ -31,10 +31,10 @@ func tieOf(ctx context.Context) *tie {
 	return nil
 }
 
-// WithLock is [WithCancelCause] for a context that the caller cancels when the lock ends.
-func WithLock(parent context.Context, lock Lock) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
-	return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), lock, tieOf(parent), nearest(parent)}), cancel
+// Tie returns ctx with the knowledge that it ends with the lock. ctx must come from [WithCancelCause],
+// and the caller cancels it when the lock ends.
+func Tie(ctx context.Context, lock Lock) context.Context {
+	return context.WithValue(ctx, tieKey{}, &tie{ctx.Done(), lock, tieOf(ctx), nearest(ctx)})
 }
 
 // WithCancelCause is [context.WithCancelCause], and keeps what [EndsWith] knows about parent.

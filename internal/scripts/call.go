@@ -153,6 +153,15 @@ const (
 	argSize  = 8
 )
 
+// setArgs sets c.Args to the number of keys and the parts. It usually allocates nothing.
+func (c *Call) setArgs(parts ...[]any) {
+	args := append(c.few[:0], c.keys)
+	for _, part := range parts {
+		args = append(args, part...)
+	}
+	c.Args = slices.Clip(args)
+}
+
 func newCall(script *Script, keys []string, args ...any) *Call {
 	call := &Call{Script: script, Size: headSize, keys: len(keys)}
 	call.Args = append(call.few[:0], len(keys))

@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,41 +19,30 @@ func (g Guard) marker() string { return guardPrefix + g.KeyPrefix }
 func (g Guard) Keys() []string { return []string{g.marker(), termKey(g.KeyPrefix)} }
 
 // Protect returns c under the guard. Only a call with an [Effect] changes, and a check, which must
-// give the same reply as a renewal.
+// give the same reply as a renewal. The keys get g.Linger on top of their TTL.
 func (g Guard) Protect(c *Call) *Call {
 	if c == nil || c.Effect == 0 && !c.renews() {
 		return c
 	}
-	c = g.lingering(c)
-	c.Bare = g.Protect(c.Bare)
-	if !c.SetsKeys() {
-		return c
+	p := *c
+	p.Bare = g.Protect(c.Bare)
+	keys, token, ttl, rest := c.Args[1:1+c.keys], c.Args[1+c.keys], c.Args[2+c.keys].(int64), c.Args[3+c.keys:]
+	if ttl > 0 {
+		ttl += milliseconds(g.Linger)
 	}
-	keys := c.keys
-	protected := *c
-	protected.Script, protected.keys = c.Script.guarded, keys+1
-	protected.Size += len(g.marker()) + 3*argSize
-	protected.Args = slices.Concat([]any{keys + 1}, c.Args[1:1+keys], []any{g.marker()}, c.Args[1+keys:], []any{milliseconds(g.Pause), noTerm})
-	return &protected
-}
-
-// lingering adds g.Linger to the TTL that c gives its keys, if it gives one. A key that only
-// lingers cannot be prolonged: an old master may be about to drop its copy.
-func (g Guard) lingering(c *Call) *Call {
-	at := c.keys + 2 // behind the keys and the token
-	longer := *c
-	longer.Args = slices.Clone(c.Args)
-	if ttl := c.Args[at].(int64); ttl > 0 {
-		longer.Args[at] = ttl + milliseconds(g.Linger)
+	if c.SetsKeys() {
+		marker := g.marker()
+		p.Script, p.keys, p.Size = c.Script.guarded, c.keys+1, c.Size+len(marker)+3*argSize
+		p.setArgs(keys, []any{marker, token, ttl}, rest, []any{milliseconds(g.Pause), noTerm})
+		return &p
 	}
-	if c.Effect == Prolongs || c.renews() {
-		if at == len(c.Args)-1 {
-			longer.Args = append(longer.Args, "") // no fencing
-		}
-		longer.Args = append(longer.Args, milliseconds(g.Linger))
-		longer.Size += 2 * argSize
+	// A key that only lingers cannot be prolonged: an old master may be about to drop its copy.
+	if len(rest) == 0 {
+		rest = []any{""} // no fencing
 	}
-	return &longer
+	p.Size += 2 * argSize
+	p.setArgs(keys, []any{token, ttl}, rest, []any{milliseconds(g.Linger)})
+	return &p
 }
 
 // Check asks for a [GuardState]. It starts the pause if nobody has noticed a failover yet.
@@ -93,7 +81,7 @@ func (g Guard) InTerm(c *Call, t Term) *Call {
 	}
 	with := *c
 	with.keys++
-	with.Args = slices.Concat([]any{with.keys}, c.Args[1:1+c.keys], []any{termKey(g.KeyPrefix)}, c.Args[1+c.keys:len(c.Args)-1], []any{t.String()})
+	with.setArgs(c.Args[1:1+c.keys], []any{termKey(g.KeyPrefix)}, c.Args[1+c.keys:len(c.Args)-1], []any{t.String()})
 	return &with
 }
 

@@ -63,6 +63,17 @@ func (q *Queue[T]) Remove(t *Timer[T]) {
 	}
 }
 
+// Items returns the items whose timers are set, in no order.
+func (q *Queue[T]) Items() []T {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	items := make([]T, len(q.entries))
+	for i, e := range q.entries {
+		items[i] = e.timer.Item
+	}
+	return items
+}
+
 func (q *Queue[T]) armLocked(now time.Duration) {
 	if q.working || len(q.entries) == 0 {
 		return
