@@ -68,7 +68,8 @@ type report struct {
 type topic int
 
 const (
-	topicOneNode topic = iota
+	topicDo topic = iota
+	topicOneNode
 	topicQuorum
 	topicCluster
 	topicHung
@@ -76,6 +77,9 @@ const (
 )
 
 const (
+	aboutDo = `The first rows are the README's program: it calls Do with an empty function, under the failover guard. *Pair* is TryAcquire
+and Release without a guard. The peers do less. None of them keeps a lock that a server has forgotten from getting a second holder,
+and only rueidislock renews its locks and cancels the work when one is lost.`
 	aboutOneNode = `The *floor* sends our scripts without the library, reuses its names, and wakes no waiters. One loop writes the
 commands of all goroutines to one connection for each node; with one node, it also reads the replies. A node that is *away* is
 behind a proxy that adds that time to each round trip. [Where the time goes](design.md#where-the-time-goes) explains the gaps.`
@@ -100,7 +104,7 @@ func (r *result) failed() string {
 // single success, whose time is not that of a pair.
 func (o *outcome) fastestPeer() (fastest *result) {
 	for _, res := range o.results[1:] {
-		if o.row.topic == topicOptions || res.subject == nameFloor || res.subject == nameHealthy || res.ops == 0 {
+		if o.row.topic == topicOptions || res.subject == nameFloor || res.subject == nameHealthy || res.subject == nameOurPair || res.ops == 0 {
 			continue
 		}
 		if fastest == nil || res.over(o.base()) < fastest.over(o.base()) {
@@ -139,6 +143,7 @@ func (o *outcome) addTo(t *table) {
 
 func (r *report) markdown() string {
 	tables := []table{
+		topicDo:      {title: "Do", about: aboutDo},
 		topicOneNode: {title: "Acquire and release on one node", about: aboutOneNode},
 		topicQuorum:  {title: "Acquire and release on several nodes", about: aboutQuorum},
 		topicCluster: {title: "Acquire and release on a Redis Cluster", about: aboutCluster},

@@ -14,6 +14,7 @@ import (
 	"github.com/go-redsync/redsync/v4"
 
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
 // A tally is what a subject did in one round.
@@ -251,30 +252,51 @@ func openedOurs(addrs []string, opts ...redlock.Option) func() (locks, error) {
 	return func() (locks, error) { return openOurs(addrs, opts...) }
 }
 
-// openedGuarded waits out the pause with which the failover guard begins on a server.
-func openedGuarded(addrs []string) func() (locks, error) {
+// openedGuarded waits out the pause with which a guard begins on new servers.
+func openedGuarded(addrs []string, guard redlock.Option) func() (locks, error) {
 	return func() (locks, error) {
-		l, err := openOurs(addrs, redlock.WithFailoverGuard(lockTTL))
+		l, err := openOurs(addrs, guard, redlock.WithKeyPrefix("lock:"))
 		if err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 3*lockTTL)
 		defer cancel()
-		k, err := l.wait(ctx, freshName())
-		if err == nil {
-			err = k.release(ctx)
+		// A bare quorum has less to do than all nodes, so this waits until the last one grants, too.
+		for {
+			k, err := l.(*ours).locker.Acquire(ctx, freshName(), redlock.WithWaitForGuard(true))
+			if err != nil {
+				return nil, errors.Join(err, l.close())
+			}
+			time.Sleep(nodeTimeout / 10)
+			status, err := admin.Of(l.(*ours).locker).Inspect(ctx, k.Name())
+			if err = errors.Join(err, k.Release(ctx)); err != nil {
+				return nil, errors.Join(err, l.close())
+			}
+			if status.HeldOn() == len(addrs) {
+				return l, nil
+			}
 		}
-		if err != nil {
-			return nil, errors.Join(err, l.close())
-		}
-		return l, nil
 	}
+}
+
+// doSubjects compare Do, on a Locker that open returns, with pairs without a guard: ours and the peers'.
+func doSubjects(goroutines int, addrs []string, open opener) []subject {
+	do := func(ctx context.Context, l locks, _ int) error {
+		return l.(*ours).locker.Do(ctx, freshName(), func(context.Context, *redlock.Lock) error { return nil })
+	}
+	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, openedOurs(addrs))}
+	for _, p := range peersOn(addrs, goroutines) {
+		if p.name != nameByHand && p.name != nameRedsync && p.name != nameFailFast { // These are no library, or never the fastest.
+			all = append(all, pairs(p.name, goroutines, p.open))
+		}
+	}
+	return all
 }
 
 // guardSubjects make pairs on the first of the nodes, without and with the failover guard.
 func guardSubjects(goroutines int, addrs []string) []subject {
 	first := addrs[:1]
-	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameGuard, goroutines, openedGuarded(first))}
+	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameGuard, goroutines, openedGuarded(first, redlock.WithFailoverGuard(lockTTL)))}
 }
 
 func openedRedigo(addrs []string, options ...redsync.Option) func() (locks, error) {
@@ -404,6 +426,22 @@ func pairRows(n *nodes, quick bool) []*row {
 		}
 		rows = append(rows, r)
 		return r
+	}
+	for _, setup := range []struct {
+		key, title string
+		addrs      []string
+		open       opener
+	}{
+		{"do-guard", "1 node, failover guard", five[:1], openedGuarded(five[:1], redlock.WithFailoverGuard(lockTTL))},
+		{"do-plain", "1 node, no guard", five[:1], openedOurs(five[:1])},
+		{"do-three", "3 nodes, restart guard", five[:3], openedGuarded(five[:3], redlock.WithRestartGuard(lockTTL))},
+	} {
+		for _, g := range []int{1, 64} {
+			add(&row{
+				topic: topicDo, key: fmt.Sprintf("%s-%d", setup.key, g), title: fmt.Sprintf("%s, %d goroutine%s", setup.title, g, plural(g)),
+				subjects: doSubjects(g, setup.addrs, setup.open), round: shorter,
+			})
+		}
 	}
 	for _, g := range []int{1, 64} {
 		add(&row{

@@ -30,6 +30,7 @@ const (
 // The names of the subjects, as the tables show them.
 const (
 	nameOurs            = "go-redlock"
+	nameOurPair         = "go-redlock, pair"
 	nameHealthy         = "go-redlock, healthy"
 	nameRedsync         = "redsync, redigo"
 	nameFailFast        = "redsync, redigo, fail-fast"

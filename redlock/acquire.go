@@ -86,7 +86,7 @@ func (l *Locker) Resume(ctx context.Context, names []string, token string, opts 
 		return nil, err
 	}
 	k := l.newLock(t, token)
-	k.ask(ctx, "renew", k.lease.Resume)
+	k.ask(ctx, lease.Resume, k.lease.Resume)
 	return l.handOut(k, t, k.conclude(ctx, k.whyNotResumed))
 }
 

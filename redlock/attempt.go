@@ -41,7 +41,7 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss)
 		return nil, &miss{abort: err}
 	}
 	k := l.newLock(t, drawn)
-	k.ask(ctx, "acquire", k.lease.Acquire)
+	k.ask(ctx, lease.Acquire, k.lease.Acquire)
 	m := k.conclude(ctx, k.whyNotAcquired)
 	if len(l.config.Observers) > 0 {
 		k.mu.Lock()
@@ -97,7 +97,7 @@ func (r *request) awaitsOtherListLocked() bool {
 
 // ask sends the first command of a lock. It returns when the outcome is certain, or when it
 // would come too late: the TTL may be shorter than the node timeout.
-func (k *Lock) ask(ctx context.Context, op string, first func(now time.Duration) lease.Command) {
+func (k *Lock) ask(ctx context.Context, op lease.Op, first func(now time.Duration) lease.Command) {
 	done, useful := make(chan struct{}), max(k.lease.TTL-k.lease.Drift, k.lease.Floor.Valid)-k.config.MinValidity
 	k.step(func(now time.Duration) {
 		k.attempt = k.newRequest(op, now)

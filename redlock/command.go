@@ -45,15 +45,15 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 	case lease.Renew:
 		r = k.renewal
 		if c.IsCheck() {
-			r = k.newRequest("renew", now)
+			r = k.newRequest(lease.Renew, now)
 			r.presume(c.To, ballot{vote: VoteUnknown, err: errPending})
 		}
 	case lease.Confirm:
-		r = k.newRequest("confirm", now)
+		r = k.newRequest(lease.Confirm, now)
 		r.presume(c.To, ballot{vote: VoteGranted}) // by returning the number
 		k.confirm = r
 	case lease.Refill:
-		r = k.newRequest("refill", now)
+		r = k.newRequest(lease.Refill, now)
 	case lease.Release:
 		r = k.releaseRequestLocked(now, c)
 	}

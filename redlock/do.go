@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/redquorum/go-redlock/internal/lockctx"
 )
@@ -50,25 +51,66 @@ func (l *Locker) DoWith(
 
 // do runs fn under the lock that acquire gets. One context serves both: Shutdown ends it, and later the lock does, too.
 func (l *Locker) do(ctx context.Context, acquire func(context.Context) (*Lock, error), fn func(context.Context, *Lock) error) error {
-	if !l.jobs.Enter() {
-		return ErrClosed
-	}
-	defer l.jobs.Done()
-	l.cleanup.expect(1) // Close waits until the lock is released
-	defer l.cleanup.end()
 	ctx, cancel := lockctx.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(l.jobs.Closing, func() { cancel(ErrClosed) })() //nolint:contextcheck // there are two
+	call := &follower{cancel: cancel}
+	if !l.calls.enter(call) {
+		return ErrClosed
+	}
+	defer l.calls.leave(call)
+	l.cleanup.expect(1) // Close waits until the lock is released
+	defer l.cleanup.end()
 
 	k, err := acquire(ctx)
 	switch {
 	case err == nil:
 		ctx, _ = k.tie(ctx, cancel) // The release removes the follower.
 		return k.guard(ctx, fn)
-	case errors.Is(err, ErrClosed) && (l.isClosed() || l.jobs.Closing.Err() != nil):
+	case errors.Is(err, ErrClosed) && (l.isClosed() || l.calls.areStopped()):
 		return ErrClosed // and not what the last attempt met
 	}
 	return err
+}
+
+// doCalls has the calls of Do that have not returned, for [Locker.Shutdown].
+type doCalls struct {
+	returned sync.WaitGroup
+
+	mu      sync.Mutex // guards what follows
+	running followers
+	stopped bool
+}
+
+// enter returns false after stop. Otherwise leave must follow.
+func (c *doCalls) enter(call *follower) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.stopped {
+		c.running.add(call)
+		c.returned.Add(1)
+	}
+	return !c.stopped
+}
+
+func (c *doCalls) leave(call *follower) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running.remove(call)
+	c.returned.Done()
+}
+
+// stop ends the contexts of the calls, and refuses new ones.
+func (c *doCalls) stop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = true
+	c.running.cancel(ErrClosed)
+}
+
+func (c *doCalls) areStopped() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stopped
 }
 
 // guard runs fn under the lock. There is no recover: a panic goes on to the caller with its own stack.

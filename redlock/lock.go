@@ -24,7 +24,7 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	*target
 	locker *Locker
 	token  secret.Text
-	routes [lease.MaxNodes]node.Route // one for each node
+	routes []route // one for each node
 
 	// deleting is set before the release is queued: from then on no command that sets or renews keys is sent. Pools ask
 	// for it while their own mutex is held, so it is not guarded by that of the lock.
@@ -46,12 +46,11 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 
 	held     bool                   // the attempt has won, and nothing has ended the lock
 	observed bool                   // the observer was told that a caller has the lock
+	barred   lease.Set              // the nodes at which it keeps new readers out
 	ended    error                  // why the lock ended; nil before
 	left     time.Duration          // the validity when it was released
 	schedule *schedule              // nil unless the lock is renewed or watched
-	underWay [lease.MaxNodes]int32  // how many commands have no result yet
 	doubts   *[lease.MaxNodes]doubt // nil until a node's keys are [lease.Late]
-	barred   lease.Set              // the nodes at which it keeps new readers out
 
 	waited    time.Duration // for others, before the attempt; 0: there were none
 	waitedFor string        // the key that they had or wanted
@@ -60,16 +59,22 @@ type Lock struct { // the Locker makes one for each attempt, and callers get tho
 	notifying sync.WaitGroup // calls of the observer about this lock; Release waits for them
 }
 
+// route carries the commands of a lock to one node.
+type route struct {
+	node.Route
+	underWay int // how many commands have no result yet; guarded by the lock's mutex
+}
+
 // outbox is what is left to do when the mutex is free.
 type outbox struct {
 	queued    lease.Set       // the nodes for which something is queued
 	last      lease.Set       // those of them that are to get it last
 	duplicate lease.Set       // the nodes whose addresses lead to one server
+	notifying int16           // events that Release waits for
 	awaited   context.Context // set if the goroutine of this step goes on to wait for the replies
 	check     *request        // set if the step has taken an answer to a check, whose votes then explain a loss
 	lost      error           // a loss to be logged
 	events    []Event
-	notifying int             // events that Release waits for
 	toClean   []*cleanupQueue // those with which the cleanup goes on
 }
 
@@ -78,6 +83,7 @@ func (l *Locker) newLock(t *target, token string) *Lock {
 		target: t,
 		locker: l,
 		token:  secret.New(token),
+		routes: make([]route, len(l.nodes)),
 		lease: lease.Lease{
 			Lists: l.set.Lists, TTL: t.config.TTL, Drift: clock.Drift(t.config.TTL, t.config.DriftFactor),
 			NoRefill: t.config.Compat.NoRefill, Shared: t.config.Shared,
@@ -87,7 +93,7 @@ func (l *Locker) newLock(t *target, token string) *Lock {
 		k.lease.Floor = jobFloor(t.config)
 	}
 	for i, n := range l.nodes {
-		k.routes[i] = n.Route(t.keys[0])
+		k.routes[i].Route = n.Route(t.keys[0])
 	}
 	return k
 }
@@ -235,10 +241,7 @@ func (k *Lock) endLocked(now time.Duration, why error) {
 	if k.check.place != nil {
 		k.locker.checker.leave(k.check.place)
 	}
-	for _, f := range k.followers {
-		f.cancel(why)
-	}
-	k.followers = nil
+	k.followers.cancel(why)
 	if loss, lost := why.(*lossError); lost { //nolint:errorlint // it is one of ours, and errors.As allocates
 		k.out.lost = why
 		loss.held = now - k.attempt.began
@@ -262,7 +265,7 @@ func (k *Lock) settleAndUnlock(now time.Duration) {
 		k.locker.notify(k.caller, e)
 	}
 	if out.notifying > 0 {
-		k.notifying.Add(-out.notifying)
+		k.notifying.Add(-int(out.notifying))
 	}
 	if out.lost != nil {
 		k.locker.log.Warn("lock lost", "names", k.names, "owner", k.Owner(), "reason", out.lost)

@@ -53,7 +53,7 @@ func (k *Lock) Renew(ctx context.Context) error {
 func (k *Lock) renewLocked(now time.Duration) *request {
 	if k.renewal == nil || k.renewal.settled {
 		now = k.beginRoundLocked(now)
-		k.renewal = k.newRequest("renew", now)
+		k.renewal = k.newRequest(lease.Renew, now)
 		k.renewal.waitsUntil = k.deadlineLocked()
 		k.sendLocked(now, k.lease.Renew(now))
 	}
@@ -89,7 +89,7 @@ func (k *Lock) renewIfDueLocked(now time.Duration) {
 func (k *Lock) awaitsRepliesLocked() bool {
 	var idle lease.Set
 	for node := range k.locker.nodes {
-		if owed := k.underWay[node]; owed == 0 || owed == 1 && k.check.owing.Has(node) {
+		if owed := k.routes[node].underWay; owed == 0 || owed == 1 && k.check.owing.Has(node) {
 			idle |= 1 << node
 		}
 	}

@@ -19,27 +19,6 @@ type checking struct {
 	owing  lease.Set     // the nodes that have not answered a check yet
 }
 
-// A follower is a context that ends with a lock.
-type follower struct {
-	done   <-chan struct{}
-	cancel context.CancelCauseFunc
-	index  int // in the lock's followers
-}
-
-// followers is a set, which the lock's mutex guards. A map would cost each call of Do much more.
-type followers []*follower
-
-func (s *followers) add(f *follower) { f.index, *s = len(*s), append(*s, f) }
-
-// remove does nothing if f has been removed before.
-func (s *followers) remove(f *follower) {
-	all, last := *s, len(*s)-1
-	if f.index <= last && all[f.index] == f {
-		all[f.index], all[last].index = all[last], f.index
-		all[last], *s = nil, all[:last]
-	}
-}
-
 // isWatchedLocked reports whether somebody would be told of a loss, through Done or a context. It
 // forgets the contexts that it finds to have ended with their parent.
 func (k *Lock) isWatchedLocked() bool {
@@ -63,7 +42,7 @@ func (k *Lock) checkDueLocked() time.Duration { return max(k.lease.Began, k.chec
 // busyNodesLocked returns the nodes that owe this lock a reply.
 func (k *Lock) busyNodesLocked() (busy lease.Set) {
 	for node := range k.locker.nodes {
-		if k.underWay[node] > 0 {
+		if k.routes[node].underWay > 0 {
 			busy |= 1 << node
 		}
 	}
@@ -74,7 +53,7 @@ func (k *Lock) busyNodesLocked() (busy lease.Set) {
 // a check, so checks do not pile up at a slow node. A ready node need not be connected: a cluster's
 // new master is not, until it gets a command.
 func (k *Lock) readyNodesLocked() (ready lease.Set) {
-	for node, route := range k.routes[:len(k.locker.nodes)] {
+	for node, route := range k.routes {
 		if route.Stat().State != pool.Suspect {
 			ready |= 1 << node
 		}
