@@ -67,8 +67,9 @@ func (l *Locker) addPrevious(all []pool.Config) error {
 	return nil
 }
 
-// errTwin is the vote of a node for which [node.Set.IsTwin] holds.
-var errTwin = errors.New("the new list has this server under another address: write it alike in both")
+// errTwin is the vote of a node for which [node.Set.IsTwin] holds. An attempt can win before both twins
+// are connected, and that lock works.
+var errTwin = errors.New("the other list has this server under another address: write it alike in both")
 
 // compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
 func (k *Lock) compareLists(holder scripts.Acquired) {

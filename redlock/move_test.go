@@ -281,7 +281,21 @@ func TestOneServerWithAnotherAddressInEachListIsExplained(t *testing.T) {
 		}))
 		require.NoError(t, err)
 		defer old.Close()
-		_, err = newLocker(t, c, redlock.WithPrevious(old)).TryAcquire(t.Context(), job)
+		slow := newWiretap(c)
+		slow.OnDial(func(addr string) error {
+			if addr == c.Node(0).Addr() {
+				time.Sleep(100 * time.Millisecond)
+			}
+			return nil
+		})
+		l := coldLocker(t, c, redlock.WithPrevious(old), redlock.WithDialer(slow.Dial))
+		early := acquired(t, l, job) // Nothing shows the twins yet.
+		time.Sleep(time.Second)
+		require.NoError(t, early.Renew(t.Context()))
+		c.Node(0).Delete(job) // as the release for the other twin does
+		require.NoError(t, early.Release(t.Context()))
+
+		_, err = l.TryAcquire(t.Context(), job)
 		require.ErrorContains(t, err, "write it alike in both")
 		requireFree(t, c, job)
 	})

@@ -67,20 +67,20 @@ func Join(current, previous []pool.Config) ([]pool.Config, lease.Lists) {
 type previous struct {
 	Node
 	from, to string
-	twins    []Node // the nodes that only the current list has, in the same keyspace
 }
 
 // AddPrevious adds a node that only the previous list has. configs is the result of [Join], and
 // all nodes before this one have been added.
 func (s *Set) AddPrevious(n Node, configs []pool.Config) {
-	own := placeOf(configs[len(s.Nodes)]).keys
-	p := &previous{Node: n, from: s.KeyPrefix, to: own.prefix}
+	added := len(s.Nodes)
+	own := placeOf(configs[added]).keys
 	for i := range (s.Lists.Current &^ s.Lists.Previous).All {
 		if placeOf(configs[i]).keys == own {
-			p.twins = append(p.twins, s.Nodes[i])
+			s.alike[added] |= 1 << i
+			s.alike[i] |= 1 << added
 		}
 	}
-	s.Nodes = append(s.Nodes, p)
+	s.Nodes = append(s.Nodes, &previous{Node: n, from: s.KeyPrefix, to: own.prefix})
 }
 
 // previousSuffix tells a node from one of the current list that has the same address.
@@ -126,12 +126,15 @@ func (s *Set) KeyAt(node int, key string) string {
 	return key
 }
 
-// IsTwin reports whether a node of the previous list, which has reached a server, has the very keys
-// of a node of the current list. Each command then runs twice. That is safe, but it makes
-// releases and fencing fail.
+// IsTwin reports whether a node, which has reached a server, has the very keys of a node of the other
+// list. Each command then runs twice. That is safe, but fencing numbers cannot be confirmed.
 func (s *Set) IsTwin(node int, key string, server uint64) bool {
-	n, ok := s.Nodes[node].(*previous)
-	return ok && server != 0 && slices.ContainsFunc(n.twins, func(twin Node) bool { return twin.Server(key).Stat().Identity.Server == server })
+	for other := range s.alike[node].All {
+		if server != 0 && s.Nodes[other].Server(key).Stat().Identity.Server == server {
+			return true
+		}
+	}
+	return false
 }
 
 // Part returns one of s.Lists as the clients see it that have no other list: with its own key prefix,

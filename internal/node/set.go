@@ -18,6 +18,8 @@ type Set struct {
 	Lists lease.Lists
 	Ops   *gate.Gate // the operations that Close ends and waits for
 	Locks Locks
+
+	alike [lease.MaxNodes]lease.Set // for each node, those that only the other list has, with the same keyspace
 }
 
 // Locks is what a Locker can do beyond its exported methods.

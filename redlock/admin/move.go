@@ -111,13 +111,14 @@ func (a *Admin) mergeFindings(known, found []Finding, list lease.Set) []Finding 
 
 // twinFindings reports a node of the previous list whose keys the new list has under another address.
 func (a *Admin) twinFindings(node int, servers []*server) []Finding {
-	if !slices.ContainsFunc(servers, func(n *server) bool { return a.locker.IsTwin(node, n.key, n.pool.Stat().Identity.Server) }) {
+	isTwin := func(n *server) bool { return a.locker.IsTwin(node, n.key, n.pool.Stat().Identity.Server) }
+	if a.locker.Lists.Current.Has(node) || !slices.ContainsFunc(servers, isTwin) {
 		return nil
 	}
 	return []Finding{{
 		Level: LevelError, Kind: FindingNoGrants, What: "duplicate",
 		Seen:      "the new list has the same server, database and key prefix under another address",
-		Endangers: "availability: for clients with both lists, this node has no vote in the previous list",
+		Endangers: "availability: for clients with both lists, that server has no vote",
 		Fix:       "write the address of this server alike in both lists",
 	}}
 }
