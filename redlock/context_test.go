@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -421,6 +422,29 @@ func TestTheLocksContextCanBeCancelledByItself(t *testing.T) {
 }
 
 // What hears of the end may ask the lock about it, without a deadlock.
+func TestCancellingSomeContextsOfALockLeavesTheOthers(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		k := acquired(t, newLocker(t, newCluster(t, 1)), job)
+		contexts, cancels := make([]context.Context, 6), make([]context.CancelFunc, 6)
+		for i := range contexts {
+			contexts[i], cancels[i] = k.Context(t.Context())
+		}
+		cancelled := []int{0, 5, 2, 0, 5} // The first, one that has taken its place, and both again.
+		for _, i := range cancelled {
+			cancels[i]()
+		}
+		require.NoError(t, k.Release(t.Context()))
+		for i, ctx := range contexts {
+			want := redlock.ErrReleased
+			if slices.Contains(cancelled, i) {
+				want = context.Canceled
+			}
+			require.Equal(t, want, context.Cause(ctx), "context %d", i)
+			cancels[i]()
+		}
+	})
+}
+
 func TestTheLockMayBeUsedByThoseWhoHearOfItsEnd(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)

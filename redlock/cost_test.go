@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"runtime/debug"
 	"slices"
@@ -24,6 +25,7 @@ import (
 // write once to each node for each of the two; crowds share the writes.
 const (
 	maxAllocations = 24
+	maxDoExtra     = 12   // allocations that Do adds
 	maxCrowdWrites = 1.25 // of 10 that they would do one by one
 )
 
@@ -47,8 +49,17 @@ func TestAPairCostsFewAllocationsAndOneWriteForEachNodeAndOperation(t *testing.T
 	for range 5 { // what else the process allocates meanwhile is not the pair's
 		allocations = min(allocations, testing.AllocsPerRun(pairs, pair))
 	}
+	inDo := math.Inf(1)
+	for range 5 {
+		inDo = min(inDo, testing.AllocsPerRun(pairs, func() {
+			if err := l.Do(context.Background(), job, func(context.Context, *redlock.Lock) error { return nil }); err != nil {
+				t.Error(err)
+			}
+		}))
+	}
 	if build, ok := debug.ReadBuildInfo(); ok && !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		assert.LessOrEqual(t, allocations, float64(maxAllocations)) // the race detector adds some of its own
+		assert.LessOrEqual(t, inDo, allocations+maxDoExtra)
 	}
 	// On a busy machine a node may be late, and is connected to again.
 	assert.Less(t, writes, 10.5)

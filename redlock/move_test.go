@@ -241,6 +241,7 @@ func TestEachListKeepsItsGuards(t *testing.T) {
 				c := newCluster(t, 4)
 				l := deploy(c, nodes).from(t, deploy(c, []int{0}, redlock.WithFailoverGuard(guard))).locker(t)
 				require.NoError(t, l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error { return nil }))
+				synctest.Wait()
 				require.Empty(t, c.Node(1).Keys(), "it has no marker")
 
 				require.NoError(t, c.Node(0).RestartEmpty())
