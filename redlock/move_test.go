@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -130,6 +131,39 @@ func TestEveryKindOfLockExcludesDuringAMove(t *testing.T) {
 			require.NoError(t, err)
 			_, err = semaphore.Acquire(ctx, rival, name("permits"), 3)
 			require.ErrorIs(t, err, redlock.ErrTaken)
+		}
+	})
+}
+
+// Each name has its queue at another node, and so in either list.
+func TestALoneWaiterGetsPermitsBesideACrowdWithOtherLists(t *testing.T) {
+	inEachMove(t, func(t *testing.T, plain, mover deployment) {
+		const hold, crowd, turns = 200 * time.Millisecond, 4, 3
+		for i, sides := range slices.Repeat([][2]deployment{{plain, mover}, {mover, plain}}, 2) {
+			ctx, stop := context.WithCancel(t.Context())
+			use := func(ctx context.Context, l *redlock.Locker) error {
+				return semaphore.Do(ctx, l, fmt.Sprint("permits", i), 2, func(context.Context, *redlock.Lock) error {
+					time.Sleep(hold)
+					return nil
+				})
+			}
+			var others sync.WaitGroup
+			for range crowd {
+				l := sides[0].locker(t)
+				others.Go(func() {
+					for use(ctx, l) == nil { //nolint:revive // The call is the work.
+					}
+				})
+			}
+			time.Sleep(hold / 2)
+			lone := sides[1].locker(t)
+			patience, cancel := context.WithTimeout(ctx, 4*turns*crowd*hold)
+			for range turns {
+				require.NoError(t, use(patience, lone), "name %d", i)
+			}
+			cancel()
+			stop()
+			others.Wait()
 		}
 	})
 }

@@ -44,7 +44,7 @@ warnings. A warning becomes a problem when something else fails.`,
 			if c.Bool(flagJSON) {
 				err = writeJSON(out, describeReport(report))
 			} else {
-				_, err = io.WriteString(out, reportText(report))
+				_, err = io.WriteString(out, reportText(report)+moveText(c, report))
 			}
 			limit := admin.LevelError
 			if c.Bool("strict") {
@@ -89,7 +89,7 @@ func reportText(r *admin.Report) string {
 	}
 	fmt.Fprintf(&t, "\n%s, %s, %s\n",
 		plural(counts[admin.LevelError], "error"), plural(counts[admin.LevelWarning], "warning"), plural(counts[admin.LevelInfo], "info"))
-	return t.String() + verdictText(&r.Verdict, r.Move != nil) + moveText(r.Move)
+	return t.String() + verdictText(&r.Verdict, r.Move != nil)
 }
 
 // membersText returns a table for each node that has members.

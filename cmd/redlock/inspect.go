@@ -77,6 +77,9 @@ func statusText(s *admin.Status) string {
 	if d := s.NodesDiffer; d != nil {
 		fmt.Fprintf(&t, "warning: %s\n  It may hold the lock whatever these nodes say, and so may another client. Give all clients the same list.\n", differenceText(d))
 	}
+	if s.TwoHolders {
+		t.WriteString("warning: " + twoHolders + "\n")
+	}
 	if s.FencingToken > 0 {
 		fmt.Fprintf(&t, "last fencing token: %d\n", s.FencingToken)
 	}
@@ -182,6 +185,7 @@ type statusReport struct {
 
 	PreviousQuorum int               `json:"previous_quorum,omitempty"`
 	NodesDiffer    *differenceReport `json:"nodes_differ,omitempty"`
+	TwoHolders     bool              `json:"two_holders,omitempty"`
 }
 
 // differenceReport is redlock.NodesDiffer in JSON.
@@ -208,7 +212,7 @@ func describeStatus(s *admin.Status) statusReport {
 	r := statusReport{
 		nameReport: describeName(s.Name), State: word(s.State), Owner: s.Owner, TTL: ttlMilliseconds(s.TTL), FencingToken: s.FencingToken,
 		Waiters: s.Waiters, HeldOn: s.HeldOn(), Quorum: s.Quorum, readersReport: describeReaders(s),
-		Semaphore: describeSemaphore(s.Semaphore), PreviousQuorum: s.PreviousQuorum,
+		Semaphore: describeSemaphore(s.Semaphore), PreviousQuorum: s.PreviousQuorum, TwoHolders: s.TwoHolders,
 	}
 	if d := s.NodesDiffer; d != nil {
 		r.NodesDiffer = &differenceReport{Owner: d.Owner, Theirs: d.Theirs, Ours: d.Ours}

@@ -78,5 +78,8 @@ func listLine(s *admin.Status) string {
 	if d := s.NodesDiffer; d != nil {
 		line += "  (warning: " + differenceText(d) + ", so the lock can have two holders)"
 	}
+	if s.TwoHolders {
+		line += "  (warning: " + twoHolders + ")"
+	}
 	return line + "\n"
 }

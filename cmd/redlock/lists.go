@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/urfave/cli/v3"
+
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -26,15 +28,29 @@ func quorumText(s *admin.Status) string {
 	return fmt.Sprintf("%d of the new list and %d of the previous list", s.Quorum, s.PreviousQuorum)
 }
 
-// moveText says whether the new list is ready, if there is one.
-func moveText(m *admin.Move) string {
-	switch {
-	case m == nil:
+// twoHolders is the warning for [admin.Status.TwoHolders].
+const twoHolders = "each list has a holder of its own, so old and new processes run side by side"
+
+// moveText shows the settings of both lists, so that one that was inherited by mistake stands out, and
+// says whether the new list is ready. Without a move it is empty.
+func moveText(c *cli.Command, r *admin.Report) string {
+	if r.Move == nil {
 		return ""
-	case m.Ready:
-		return "\nthe new list is ready to be used alone, once no client has only the previous list\n"
 	}
-	return "\nthe new list is not ready: " + harmless(m.Reason) + "\n"
+	text := "\nnew list:      " + listFlags{Command: c}.text() + "\nprevious list: " + listFlags{Command: c, previous: true}.text() + "\n"
+	switch {
+	case !r.Move.Ready:
+		return text + "the new list is not ready: " + harmless(r.Move.Reason) + "\n"
+	case r.Worst() == admin.LevelError:
+		return text + "the new list has no errors, but the previous one has; a lock needs both during the move\n"
+	}
+	return text + "the new list is ready to be used alone, once no client has only the previous list\n"
+}
+
+// text returns the settings on which all clients of the list must agree.
+func (c listFlags) text() string {
+	prefix, _ := keyPrefix(c.Command, c.name(flagKeyPrefix)) // It has been accepted before.
+	return fmt.Sprintf("key prefix %q, failover guard %v, restart guard %v", prefix, c.Duration(c.name(flagFailoverGuard)), c.Duration(c.name(flagRestartGuard)))
 }
 
 // moveReport is admin.Move in JSON.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,11 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 	c.Node(0).Set("job", tokens.New("web1", 1), time.Hour)
 	plain := []string{"REDLOCK_NODES=" + strings.Join(c.Addrs(), ","), "REDLOCK_NODE_TIMEOUT=10s"}
 	moving := append([]string{"REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr()}, plain...)
+	split := []string{"REDLOCK_KEY_PREFIX=new:", "REDLOCK_PREVIOUS_KEY_PREFIX=old:", "REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr(), plain[0], plain[1]}
+	c.Node(0).Set("old:job", tokens.New("old", 1), time.Hour)
+	for i, value := range slices.Repeat([]string{tokens.New("new", 3)}, 3) {
+		c.Node(i).Set("new:job", value, time.Hour)
+	}
 	for _, step := range []struct {
 		env    []string
 		args   string
@@ -30,6 +36,10 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		{moving, "inspect --json job", 0, `"list":"both".*"previous_quorum":1}`},
 		{moving, "check", 0, `(?s)\(both\).*verdict for the new list.*the new list is ready`},
 		{moving, "check --json", 0, `"list":"new".*"move":{"ready":true}`},
+		{split, "inspect job", 0, `warning: each list has a holder of its own`},
+		{split, "list --json", 0, `"two_holders":true`},
+		{split, "check", 1, `(?s)"job" has two holders.*previous list: key prefix "old:"`},
+		{append(plain, "REDLOCK_PREVIOUS_NODES=127.0.0.1:1", "REDLOCK_KEY_PREFIX=x:"), "check", 1, `no errors, but the previous one has`},
 		{moving, "break -y job", 0, `broken; it was held by web1`},
 	} {
 		status, stdout, stderr := program(t.Context(), step.env, strings.Fields(step.args)...)

@@ -51,9 +51,12 @@ func (c listFlags) name(flag string) string {
 // previousOptions returns the option for a move, or none.
 func previousOptions(ctx context.Context, c *cli.Command, log *slog.Logger) ([]redlock.Option, error) {
 	if len(nodes(c, flagPreviousNodes)) == 0 {
-		// A command that ignored this prefix would run beside the holders that still use it.
-		if flag := previous + flagKeyPrefix; c.IsSet(flag) || os.Getenv(variableOf(flag)) != "" {
-			return nil, usage("--%s needs --%s, even if the nodes stay the same; after the move, remove both", flag, flagPreviousNodes)
+		// With a list that was meant to be there, the command would run beside the holders that still use it.
+		for _, f := range previousFlags()[1:] {
+			flag := f.Names()[0]
+			if value, inEnvironment := os.LookupEnv(variableOf(flag)); value != "" || !inEnvironment && c.IsSet(flag) {
+				return nil, usage("--%s needs --%s, even if the nodes stay the same; after the move, remove both", flag, flagPreviousNodes)
+			}
 		}
 		return nil, nil
 	}

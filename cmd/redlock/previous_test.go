@@ -36,6 +36,7 @@ func TestThePreviousNodesHaveTheCurrentSettingsUnlessOthersAreGiven(t *testing.T
 		{"", "--previous-nodes 127.0.0.1:3 list", "--previous-nodes: the nodes, the key prefix and the guards are the same"},
 		{"PREVIOUS_KEY_PREFIX=old:\r", "--previous-nodes 127.0.0.1:1 list", `REDLOCK_PREVIOUS_KEY_PREFIX is "old:\r"`},
 		{"PREVIOUS_KEY_PREFIX=old:", "list", "--previous-key-prefix needs --previous-nodes"},
+		{"PREVIOUS_NODES=", "--previous-restart-guard 0 list", "--previous-restart-guard needs --previous-nodes"},
 		{"PREVIOUS_TLS_CA=/dev/null", "--previous-nodes 127.0.0.1:1 list", "--previous-tls-ca: no certificate"},
 		{"", "--previous-nodes 127.0.0.1:1 --previous-password-file /none list", "--previous-password-file: cannot read"},
 		{"", "--tls-insecure --previous-nodes 127.0.0.1:1 --previous-tls-ca ca.pem list", "--tls-insecure would ignore --previous-tls-ca"},

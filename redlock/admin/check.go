@@ -34,7 +34,7 @@ const checkPrefix = "redlock-check-"
 //	role         the node is an independent master without replicas, or WithFailoverGuard covers them
 //	slots        a Redis Cluster shows its slot map, and allows ASKING
 //	duplicate    no other address leads to the same server; in two lists, to the same keys
-//	holders      no lock in a sample has a holder with another number of nodes
+//	holders      no lock in a sample has a holder with another number of nodes, or one in each of two lists
 //	eviction     it evicts no keys, nor would a replica that takes over
 //	persistence  locks survive a restart, or a guard covers it
 //	uptime       it did not restart a moment ago

@@ -14,8 +14,8 @@ const (
 	sampleNames = 100
 )
 
-// sampleHolders looks for holders that have another number of nodes. It returns at most one finding
-// for each node. Failures only make the sample smaller: they have findings of their own.
+// sampleHolders looks for holders that have another number of nodes, or a rival in the other list.
+// It returns at most one finding for each node. Failures only make the sample smaller: they have findings of their own.
 func (a *Admin) sampleHolders(ctx context.Context, exams []*exam) map[int]Finding {
 	failed, samples := make([]error, len(a.locker.Nodes)), make([][]string, len(a.locker.Nodes))
 	for _, e := range exams {
@@ -41,7 +41,7 @@ func (a *Admin) sampleHolders(ctx context.Context, exams []*exam) map[int]Findin
 			break
 		}
 		for _, s := range locks {
-			if s.NodesDiffer != nil {
+			if s.NodesDiffer != nil || s.TwoHolders {
 				found[s.differsAt] = cmp.Or(found[s.differsAt], holderFinding(s))
 			}
 		}
@@ -61,6 +61,14 @@ func (a *Admin) sample(ctx context.Context, node int) (names []string) {
 }
 
 func holderFinding(s *Status) Finding {
+	if s.NodesDiffer == nil {
+		return Finding{
+			Level: LevelError, Kind: FindingUnsafe, What: "holders", List: s.Nodes[s.differsAt].List,
+			Seen:      oneLine(fmt.Sprintf("%.100q has two holders, one in each list", s.Name)),
+			Endangers: endsExclusion + ", since some have only the previous list and others only the new one",
+			Fix:       "give both lists to one of the two groups (WithPrevious, --previous-nodes)",
+		}
+	}
 	return Finding{
 		Level: LevelError, Kind: FindingUnsafe, What: "holders", List: s.Nodes[s.differsAt].List,
 		Seen:      oneLine(fmt.Sprintf("%.100q has a holder with other nodes: %s", s.Name, differenceText(s.NodesDiffer))),

@@ -80,7 +80,7 @@ func (n *NodeStatus) holderMarks() []lease.Mark {
 func (s *Status) conclude(lists lease.Lists) {
 	var missing lease.Set
 	holders := s.holders()
-	s.State, s.TTL = StateUnknown, 0
+	s.State, s.TTL, s.TwoHolders = StateUnknown, 0, false
 	s.setToken("")
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -93,7 +93,9 @@ func (s *Status) conclude(lists lease.Lists) {
 		s.compareLists(lists, i, n.Token())
 		// Each of two lists can have a holder. The choice must not depend on TTLs, or Watch would see
 		// the holder change at each renewal.
-		if ttl, won := holders[n.Token()].lasts(lists); won && (s.State != StateHeld || s.Shared) {
+		ttl, won := holders[n.Token()].lasts(lists)
+		s.TwoHolders = s.TwoHolders || won && s.State == StateHeld && n.Token() != s.Token()
+		if won && (s.State != StateHeld || s.Shared) {
 			s.State, s.TTL = StateHeld, ttl
 			s.setToken(n.Token())
 		}

@@ -75,6 +75,10 @@ type Status struct {
 	// time. State counts the Admin's nodes, so that client may be a holder in any state.
 	NodesDiffer *redlock.NodesDiffer `json:",omitempty"`
 
+	// TwoHolders says that each of two lists has a holder of its own: a client with only the previous
+	// list runs beside one with only the new list. Owner and the token are those of one of them.
+	TwoHolders bool `json:",omitempty"`
+
 	// Shared says that the holders are readers ([redlock.WithShared]). They count as one holder, whose
 	// Owner is "readers", whose TTL is that of the last of them, and whose token is no reader's.
 	Shared bool
