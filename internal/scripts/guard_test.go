@@ -1,6 +1,7 @@
 package scripts_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,43 @@ func TestAMarkerFromTheFuturePausesNoLongerThanUsual(t *testing.T) {
 		n.do("SET", call.Key, future)
 		require.Equal(n.t, time.Hour, check().Left)
 		require.NotContains(n.t, n.state()["marker"], future)
+	})
+}
+
+// The script has a shortcut for the usual case, which must never decide otherwise than the rest.
+func TestTheGuardGrantsOnlyToTheMasterInItsMarkerAfterThePause(t *testing.T) {
+	onNodes(t, func(n *node) {
+		n = n.forTest(n.t)
+		const now, pause = 1_700_000_000_500, 10_000 // ms
+		id, other := strings.Repeat("a1", 20), strings.Repeat("a1", 19)+"a2"
+		guard := scripts.Guard{KeyPrefix: n.prefix, Pause: pause * time.Millisecond}
+		for name, test := range map[string]struct {
+			role, marked string
+			age          int64
+			epoch        uint64
+			refusal      string
+		}{
+			"long after the pause":     {role: "master", marked: id, age: 2 * pause},
+			"at its end":               {role: "master", marked: id, age: pause},
+			"just before its end":      {role: "master", marked: id, age: pause - 1, refusal: "PAUSED 1"},
+			"the marker of another":    {role: "master", marked: other, age: 2 * pause, refusal: "PAUSED 10000"},
+			"that of a part of its id": {role: "master", marked: id[:39], age: 2 * pause, refusal: "PAUSED 10000"},
+			"a replica of that master": {role: "slave", marked: id, age: 2 * pause, refusal: "READONLY"},
+			"another term":             {role: "master", marked: id, age: 2 * pause, epoch: 1, refusal: "PAUSED 10000"},
+		} {
+			call := guard.InTerm(guard.Protect(scripts.Acquire(n.keys(name), "token", time.Hour, scripts.Fencing{})), scripts.Term{Epoch: test.epoch})
+			n.do("SET", guard.Keys()[0], fmt.Sprint(test.marked, " ", now-test.age))
+			n.do("DEL", guard.Keys()[1])
+			source := strings.NewReplacer(
+				"redis.pcall('INFO', 'replication')", fmt.Sprintf(`'role:%s\r\nmaster_replid:%s\r\nmaster_replid2:%s\r\n'`, test.role, id, other),
+				"redis.pcall('TIME')", fmt.Sprintf("{'%d', '%d'}", now/1000, now%1000*1000),
+			).Replace(call.Script.Source)
+			if _, err := n.conn.Do("EVAL", append([]any{source}, call.Args...)...); test.refusal == "" {
+				require.NoError(n.t, err, name)
+			} else {
+				require.ErrorContains(n.t, err, test.refusal, name)
+			}
+		}
 	})
 }
 
