@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -141,6 +142,7 @@ func measure(ctx context.Context, r *row, progress func(string, ...any)) (result
 	if r.after != nil {
 		defer func() { err = errors.Join(err, r.after()) }()
 	}
+	defer debug.SetGCPercent(collectAsInASmallProgram())
 	for i := range r.rounds {
 		for j := range works {
 			// Each round begins with another subject, lest one always follows the same other.
@@ -169,6 +171,19 @@ func measure(ctx context.Context, r *row, progress func(string, ...any)) (result
 			show(res.cpuPerOp()), res.allocsPerOp(), res.ops, res.failures, oneLine(res.failure))
 	}
 	return results, nil
+}
+
+// smallHeap is how much a Go program with little live memory allocates between two garbage collections.
+const smallHeap = 4 << 20
+
+// collectAsInASmallProgram makes garbage collections as frequent as they are in such a program, and
+// returns the former GOGC. The buffers of all subjects would make them rarer, which favours us: we
+// allocate twice as many bytes as most peers.
+func collectAsInASmallProgram() (before int) {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return debug.SetGCPercent(int(max(1, 100*smallHeap/max(m.HeapAlloc, smallHeap)))) //nolint:gosec // It is 100 at most.
 }
 
 // pairs opens a library and lets goroutines make pairs.
