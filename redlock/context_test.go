@@ -427,7 +427,7 @@ func TestCancellingSomeContextsOfALockLeavesTheOthers(t *testing.T) {
 		k := acquired(t, newLocker(t, newCluster(t, 1)), job)
 		contexts, cancels := make([]context.Context, 6), make([]context.CancelFunc, 6)
 		for i := range contexts {
-			contexts[i], cancels[i] = k.Context(t.Context())
+			contexts[i], cancels[i] = k.Context(t.Context()) //nolint:fatcontext // They are siblings.
 		}
 		cancelled := []int{0, 5, 2, 0, 5} // The first, one that has taken its place, and both again.
 		for _, i := range cancelled {

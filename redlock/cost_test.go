@@ -52,7 +52,7 @@ func TestAPairCostsFewAllocationsAndOneWriteForEachNodeAndOperation(t *testing.T
 	inDo := math.Inf(1)
 	for range 5 {
 		inDo = min(inDo, testing.AllocsPerRun(pairs, func() {
-			if err := l.Do(context.Background(), job, func(context.Context, *redlock.Lock) error { return nil }); err != nil {
+			if err := l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error { return nil }); err != nil {
 				t.Error(err)
 			}
 		}))
