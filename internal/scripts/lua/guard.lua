@@ -27,8 +27,8 @@ do
   local other_term = term_key and (redis.call('GET', term_key) or '0') ~= term
 
   -- The usual case: the marker has this master's id of 40 characters, and the pause is over. The block
-  -- below would find the same, but its patterns would make each acquisition take a fifth longer.
-  local since = tonumber(string.sub(stored, 42))
+  -- below would find the same, but its long patterns would make each acquisition take a fifth longer.
+  local since = string.match(stored, '^ (%d+)$', 41)
   local usual = since and time[1] and since + pause <= time[1] * 1000 and not other_term and KEYS[1]
     and string.find(info, 'role:master', 1, true)
     and string.find(info, 'master_replid:' .. string.sub(stored, 1, 40) .. '\r', 1, true)
