@@ -59,7 +59,7 @@ demo: ## see a lock survive the loss of nodes; needs nothing but Go
 	go run ./cmd/redlock demo
 
 .PHONY: test
-test: plan check-go backend ## test each behaviour of every module once, in about four minutes on two cores
+test: plan check-go backend ## test each behaviour of every module once, in about five minutes on two cores
 	@$(MAKE) --no-print-directory --keep-going --jobs=3 $(MODULES:%=test/%)
 
 # Side by side, as some modules wait while others compute.
@@ -69,7 +69,7 @@ $(MODULES:%=test/%): test/%:
 
 .PHONY: plan
 plan:
-	@echo "make test: $(words $(MODULES)) modules, quick tests only, about four minutes on two cores (the rest: make test-all)"
+	@echo "make test: $(words $(MODULES)) modules, quick tests only, about five minutes on two cores (the rest: make test-all)"
 
 .PHONY: test-unit
 test-unit: check-go ## the same for the root module alone; needs neither Docker nor redis-server

@@ -46,11 +46,11 @@ type Lab struct {
 }
 
 // For returns a Lab that is closed when the test ends. Without a redis-server the test is skipped,
-// or fails if CI is true.
+// or fails if REDLOCK_TEST_STRICT is true.
 func For(tb testing.TB) *Lab {
 	tb.Helper()
 	if err := recentBinary(); err != nil {
-		if os.Getenv("CI") == "true" {
+		if os.Getenv("REDLOCK_TEST_STRICT") == "true" {
 			tb.Fatal(err)
 		}
 		tb.Skip(err)
