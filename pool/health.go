@@ -85,6 +85,8 @@ func (p *Pool) report() {
 			p.config.Logger.Warn("node failed", "node", p.name, "error", c.Err)
 		case c.Kind == Quarantined && c.Err != nil:
 			p.config.Logger.Warn("failover guard pauses new locks", "node", p.name, "for", c.For)
+		case c.Kind == Quarantined:
+			p.config.Logger.Warn("restart guard pauses new locks", "node", p.name, "for", c.For)
 		case c.again:
 			p.config.Logger.Info("node is back", "node", p.name)
 		}

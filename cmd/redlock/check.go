@@ -115,6 +115,10 @@ func verdictText(v *admin.Verdict, moving bool) string {
 	if v.NoReplicas {
 		failover += " (no node has a replica)"
 	}
+	nodeLoss := string(v.NodeLoss)
+	if v.NodeLoss == admin.SurvivalUnknown {
+		nodeLoss += " (a replica must take over, and check cannot try a failover)"
+	}
 	text := fmt.Sprintf(`
 %s, if every client has the same guards as this command:
   locks are available after the loss of a server  %s
@@ -122,7 +126,7 @@ func verdictText(v *admin.Verdict, moving bool) string {
   one holder at a time after a failover           %s
   one holder at a time after FLUSHALL             %s
   one holder at a time when memory is full        %s
-`, title, v.NodeLoss, v.Restart, failover, v.Flush, v.FullMemory)
+`, title, nodeLoss, v.Restart, failover, v.Flush, v.FullMemory)
 	if v.Advice != "" {
 		text += "what would help most: " + v.Advice + "\n"
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net"
 
 	"github.com/urfave/cli/v3"
@@ -33,14 +32,14 @@ unless --listen says otherwise.`,
 			if err != nil {
 				return err
 			}
+			if _, _, err := net.SplitHostPort(c.String("listen")); err != nil {
+				return usage("exporter: --listen: %w", err)
+			}
 			listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", c.String("listen"))
 			if err != nil {
 				return err
 			}
-			if _, err := fmt.Fprintf(c.Root().Writer, "http://%s\n", listener.Addr()); err != nil {
-				return err
-			}
-			return exporter.Serve(ctx, listener, a, pattern, c.Duration("every"))
+			return exporter.Serve(ctx, listener, a, pattern, c.Duration("every"), c.Root().Writer)
 		}),
 	}
 }

@@ -35,6 +35,8 @@ func TestTheExporterSaysWhyItCannotServe(t *testing.T) {
 		args   []string
 	}{
 		{exitFailed, "listen tcp", []string{"--listen", "127.0.0.1:port"}},
+		{exitUsage, "--listen", []string{"--listen", "127.0.0.1:1:2"}},
+		{exitUsage, "--every 0s", []string{"--listen", "127.0.0.1:0", "--every", "0s"}},
 		{exitUsage, `exporter: unexpected argument "b"`, []string{"a", "b"}},
 	} {
 		status, out, errs := program(t.Context(), []string{"REDLOCK_NODES=localhost:1"}, append([]string{"exporter"}, test.args...)...)

@@ -147,13 +147,15 @@ func (n *server) findings() (found []Finding) {
 		add(LevelWarning, FindingPaused, "pause", fmt.Sprintf("the failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use", refusal.RoundUp(left)),
 			"availability: until then the node only renews and releases", "wait; a restart would start the pause again")
 		found[len(found)-1].Pause = left
-	} else if n.quarantined() {
+	} else if restarted := (*refusal.RestartedError)(nil); errors.As(n.failed["scripts"], &restarted) {
+		left := max(restarted.Left-n.sinceTried, time.Millisecond)
 		level, endangers := LevelWarning, "availability: fewer other nodes may fail until then"
 		if n.outage {
 			level, endangers = LevelError, "availability: too few nodes grant locks"
 		}
-		add(level, FindingNoGrants, "uptime", fmt.Sprintf("grants no locks yet, because it restarted, or the address leads to another server (running for %v, restart guard %v)",
-			uptime, n.locker.Node.RestartGuard), endangers, "wait, and restart nodes one at a time")
+		add(level, FindingNoGrants, "uptime", fmt.Sprintf("the restart guard pauses new locks for another %v, because the server has started %v ago, or the address leads to another one",
+			refusal.RoundUp(left), uptime), endangers, "wait; a restart would start the pause again")
+		found[len(found)-1].Pause = left
 	}
 	if n.locker.Node.RestartGuard > 0 || n.guarded() {
 		return found // it covers what a restart forgets

@@ -48,7 +48,8 @@ type Finding struct {
 	Endangers, Fix string
 	// Kind tells programs what Endangers tells people. It is not part of the JSON encoding.
 	Kind FindingKind `json:"-"`
-	// Pause is how much of the pause was left when Check returned, if Kind is FindingPaused.
+	// Pause is how much of the pause was left when Check returned, if a guard pauses the node. The Kind
+	// is then FindingPaused for the failover guard, and FindingNoGrants for the restart guard.
 	Pause time.Duration `json:"-"`
 	// List says for which of two lists the finding holds. For "reach", these are the lists that have
 	// the node. Other findings about a node of both lists can hold for one, because their guards differ.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -220,6 +221,11 @@ func TestCheckKnowsTheRestartGuard(t *testing.T) {
 		harness.Warm(t, l.Locker)
 		found := levels(checked(t, l, c.Addrs()[0]))
 		assert.Equal(t, map[string]string{"uptime": "warning"}, found)
+		report, err := l.Check(t.Context())
+		require.NoError(t, err)
+		paused := report.Findings[slices.IndexFunc(report.Findings, func(f admin.Finding) bool { return f.What == "uptime" })]
+		assert.InDelta(t, 75*time.Second, paused.Pause, float64(5*time.Second))
+		assert.Regexp(t, `for another 1m1\d`, paused.Seen)
 		require.NoError(t, c.Node(1).Restart())
 		time.Sleep(time.Second)
 		harness.Warm(t, l.Locker)

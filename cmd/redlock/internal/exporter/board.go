@@ -92,7 +92,11 @@ func (b *Board) Examine(report *admin.Report) {
 	b.nodes, b.findings, b.members, b.survives = nil, nil, report.Members, report.Verdict
 	b.move = report.Move
 	for _, f := range report.Findings {
-		switch f.Kind {
+		kind := f.Kind
+		if f.Pause > 0 { // of either guard
+			kind = admin.FindingPaused
+		}
+		switch kind {
 		case admin.FindingReachable:
 			b.nodes = append(b.nodes, nodeRow{addr: f.Node, list: f.List, state: stateUp})
 		case admin.FindingUnreachable:

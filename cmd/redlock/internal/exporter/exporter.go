@@ -28,12 +28,16 @@ const (
 )
 
 // Serve answers on l until ctx ends. It shows the locks that match the pattern, listed every so often, and all nodes.
-func Serve(ctx context.Context, l net.Listener, cluster *admin.Admin, pattern string, every time.Duration) error {
+// Once it has accepted its arguments, it prints its URL to out.
+func Serve(ctx context.Context, l net.Listener, cluster *admin.Admin, pattern string, every time.Duration, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	defer stop()
 	notices, err := cluster.Watch(ctx, pattern, admin.WithInterval(every))
+	if err == nil {
+		_, err = fmt.Fprintf(out, "http://%s\n", l.Addr())
+	}
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -199,7 +199,7 @@ func TestNodesInQuarantineDoNotCount(t *testing.T) {
 	require.NoError(t, err)
 	b := exporter.NewBoard()
 	b.Examine(found)
-	assert.Equal(t, "No lock can be acquired: only 0 of 3 nodes grant locks.", tables(t, b.View("", ""))["verdict"][0][1])
+	assert.Regexp(t, "^The restart guard pauses new locks for another 1h1", tables(t, b.View("", ""))["verdict"][0][1])
 }
 
 // column returns one cell of each row.
@@ -375,7 +375,7 @@ func TestTheExporterShowsNoTokenAndNoPasswordAndEndsWithItsViewers(t *testing.T)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ended := make(chan error, 1)
-	go func() { ended <- exporter.Serve(ctx, listener, a, "", admin.DefaultInterval) }()
+	go func() { ended <- exporter.Serve(ctx, listener, a, "", admin.DefaultInterval, io.Discard) }()
 
 	var seen string
 	require.Eventually(t, func() bool {

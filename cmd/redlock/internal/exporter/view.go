@@ -180,12 +180,16 @@ func (b *Board) verdict() (rows []verdictRow) {
 	}
 	able, margin, pauses := b.nodes.able(), b.margin(), b.nodes.pauses()
 	wait, endsByItself := b.pausedFor()
+	guard, occasions := "restart", "a server has started"
+	if slices.ContainsFunc(b.findings, func(f admin.Finding) bool { return f.Kind == admin.FindingPaused }) {
+		guard, occasions = "failover", "a failover, a restart, FLUSHALL or its first use"
+	}
 	pausesAll := margin < 0 && endsByItself
 	switch {
 	case len(b.nodes) == 0:
 		say(admin.LevelWarning, "Looking at the nodes …")
 	case pausesAll: // Locks work again as soon as a quorum of nodes grants them.
-		say(admin.LevelWarning, "The failover guard pauses new locks for another %v, after a failover, a restart, FLUSHALL or its first use.", wait)
+		say(admin.LevelWarning, "The %s guard pauses new locks for another %v, after %s.", guard, wait, occasions)
 	case margin < 0 && len(b.lists()) > 1:
 		say(admin.LevelError, "No lock can be acquired with both lists: %s.", b.shortages())
 	case margin < 0:
@@ -199,7 +203,7 @@ func (b *Board) verdict() (rows []verdictRow) {
 		rows = append(rows, moveRow(b.move))
 	}
 	if len(pauses) > 0 && !pausesAll {
-		say(admin.LevelWarning, "The failover guard pauses %d of %d nodes for another %v.", len(pauses), len(b.nodes), slices.Max(pauses))
+		say(admin.LevelWarning, "The %s guard pauses %d of %d nodes for another %v.", guard, len(pauses), len(b.nodes), slices.Max(pauses))
 	}
 	if slices.ContainsFunc(b.members, failing) {
 		say(admin.LevelWarning, "Some Sentinels, masters or replicas are not in order: see the findings.")
