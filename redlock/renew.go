@@ -96,11 +96,11 @@ func (k *Lock) awaitsRepliesLocked() bool {
 	return !k.lease.Lists.Quorum(idle)
 }
 
-// drawIntervalLocked sets the interval to a third of the TTL, with jitter, so that locks that were
-// acquired together are not renewed together.
+// drawIntervalLocked sets the interval to a third of the TTL or less, with jitter, so that locks that
+// were acquired together are not renewed together.
 func (k *Lock) drawIntervalLocked() {
-	third := min(k.lease.TTL/3, (k.lease.TTL-k.lease.Drift)/2)
-	k.interval = third - rand.N(third/8+1)
+	longest := min(k.lease.TTL/time.Duration(max(3, k.config.Renewals)), (k.lease.TTL-k.lease.Drift)/2)
+	k.interval = longest - rand.N(longest/8+1)
 }
 
 // scheduleLocked sets when to renew next. That follows from the age of the promises, and not from

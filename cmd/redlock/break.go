@@ -92,7 +92,7 @@ func tellBroken(c *cli.Command, was *admin.Status, broken bool) error {
 	case c.Bool(flagJSON):
 		err = writeJSON(out, breakReport{broken, describeStatus(was)})
 	case !broken:
-		_, err = fmt.Fprintf(out, "%s: nobody holds it\n", plain(was.Name))
+		_, err = fmt.Fprintf(out, "%s: nobody holds it\n%s", plain(was.Name), semaphoreText(was))
 	case was.State != admin.StateHeld:
 		_, err = fmt.Fprintf(out, "%s: broken; its state was %v\n", plain(was.Name), was.State)
 	default:

@@ -89,7 +89,8 @@
 // it can miss holders that list shows. A waiter that has died is counted until its turn comes.
 //
 // In text output, "(no label)" means that another library holds the lock. Unusual names and labels
-// are quoted, with escapes that bash reads.
+// are quoted, with escapes that bash reads, so you can paste them from inspect, list, watch and break.
+// Errors and logs quote names as Go does, which is not safe to paste.
 //
 // # Reaching the exporter
 //

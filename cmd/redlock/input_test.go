@@ -49,7 +49,7 @@ func TestWhatPeopleTypeWorksOrIsExplained(t *testing.T) {
 		{"", "run job ls -l", 196, `put "--"`},
 		{"", "run job ls -- true", 0, "also a program"},
 		{"", "run --fence false job -- true", 0, "--fence=false"},
-		{"RESTART_GUARD=10s\r", "run job -- true", 196, "--restart-guard 10s: shorter than the lock's --ttl"},
+		{"RESTART_GUARD=10s\r", "run --ttl 30s job -- true", 196, "--restart-guard 10s: shorter than the lock's --ttl"},
 		{"TLS_KEY=-----BEGIN hunter2", "--tls-cert /dev/null list", 2, "want a file name"},
 		{"PASSWORD_FILE=hunter2", "list", 2, "cannot read"},
 		{"", "redis://:hunter2@127.0.0.1 list", 2, "put quotes"},

@@ -145,15 +145,6 @@ func ttlText(d time.Duration) string {
 	return d.Round(100 * time.Millisecond).String()
 }
 
-// plain shows a text as it is if that is unambiguous, and quoted otherwise:
-// what others have chosen must not steer the terminal.
-func plain(text string) string {
-	if quoted := strconv.Quote(text); text == "" || strings.ContainsAny(text, " ") || quoted[1:len(quoted)-1] != text {
-		return quoted
-	}
-	return text
-}
-
 // harmless escapes unprintable characters, as in a node's error, but not line
 // breaks. Unlike plain, it adds no quotes.
 func harmless(text string) string {

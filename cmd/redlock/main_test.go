@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -17,6 +18,10 @@ import (
 
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
+
+// eventually bounds what takes no time on a machine that has nothing else to
+// do.
+const eventually = 30 * time.Second
 
 // asCommand makes the test program run as the command.
 const asCommand = "REDLOCK_TEST_AS_COMMAND"
@@ -48,6 +53,24 @@ func program(ctx context.Context, env []string, args ...string) (status int, std
 	var out, errs buffer
 	status = run(ctx, append([]string{"redlock"}, args...), strings.NewReader(""), &out, &errs).status
 	return status, out.String(), errs.String()
+}
+
+// buffer is a bytes.Buffer that several goroutines may use.
+type buffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (b *buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.b.Write(p)
+}
+
+func (b *buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.b.String()
 }
 
 func setenv(env []string) (restore func()) {
@@ -164,8 +187,9 @@ func TestCommandLineErrorsAreReported(t *testing.T) {
 	}{
 		{"nonsense", `redlock: unknown command "nonsense"`},
 		{"help nonsense", `redlock: unknown command "nonsense"`},
-		{"--nonsense", "redlock: flag provided but not defined: -nonsense"},
-		{"demo --nonsense", "redlock: flag provided but not defined: -nonsense"},
+		{"--nonsense", "redlock: flag provided but not defined: --nonsense"},
+		{"completion tcsh", "redlock: completion: want bash"},
+		{"demo --nonsense", "redlock: flag provided but not defined: --nonsense"},
 		{"demo nonsense", `redlock: demo: unexpected argument "nonsense"`},
 		{"demo --duration never", "invalid value"},
 		{"demo --duration 1s", "redlock: demo: duration of 1s: want 2s to "},

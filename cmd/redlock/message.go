@@ -19,14 +19,14 @@ var (
 		"WithStuckAfter": "stuck", "WithKeyPrefix": flagKeyPrefix, "WithNodeTimeout": flagNodeTimeout,
 		"WithRestartGuard": flagRestartGuard, "WithFailoverGuard": flagFailoverGuard, "WithPrevious": flagPreviousNodes,
 	}
-	singleDash = regexp.MustCompile(`for flag -(\w[\w-]+)`)
+	singleDash = regexp.MustCompile(`(for flag|not defined:) -(\w[\w-]+)`)
 	// echoedAddress matches the errors in which the flag parser repeats what may be an address.
 	echoedAddress = regexp.MustCompile(`(?s)^(flag provided but not defined: [\w-]*|No help topic for).*[:@=].*`)
 )
 
 // message returns the text of an error, with flags in place of the library's options.
 func message(err error) string {
-	text := singleDash.ReplaceAllString(err.Error(), "for flag --$1")
+	text := singleDash.ReplaceAllString(err.Error(), "$1 --$2")
 	text = echoedAddress.ReplaceAllString(text, "$1 … (not shown, as it may have a password; check the quotes)")
 	var alert *net.OpError
 	switch {

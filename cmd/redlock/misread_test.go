@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,4 +29,20 @@ func TestEmptyListsAndTheUserOfAURLAreNoUsageErrors(t *testing.T) {
 	url := "redis://ann:pw@" + redlocktest.Start(t, 1).Node(0).Addr()
 	status, _, errs := program(t.Context(), []string{"REDLOCK_USER=ann"}, "--nodes", ",", "--nodes", url, "list")
 	assert.NotEqual(t, exitUsage, status, errs)
+}
+
+func TestANameThatLooksLikeAFlagIsRefusedOrGetsAWarning(t *testing.T) {
+	for names, want := range map[string]string{
+		"—once 50s job":  `the flag "once" does not begin with plain hyphens`,
+		"–-once=50s job": `the flag "once" does not`,
+		"−n job":         `the flag "n" does not`,
+		"job —nodes=a":   `the flag "nodes" does not`,
+		"—onec 50s job":  "looks like a flag",
+		"once 50s job":   "looks like a flag",
+		"once":           "^redlock: no nodes",
+		"a-b n":          "^redlock: no nodes",
+	} {
+		_, _, errs := program(t.Context(), nil, slices.Concat([]string{"run"}, strings.Fields(names), []string{"--", os.Args[0]})...)
+		assert.Regexp(t, want, errs, names)
+	}
 }

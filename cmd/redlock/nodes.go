@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/urfave/cli/v3"
@@ -80,7 +81,7 @@ func nodeFlags() []cli.Flag {
 			Sources: cli.EnvVars("REDLOCK_PASSWORD_FILE"), TakesFile: true,
 		},
 		&cli.StringFlag{
-			Name: flagUser, Usage: "the ACL user whose password is in --password-file", Sources: cli.EnvVars("REDLOCK_USER"),
+			Name: flagUser, Usage: "the ACL user whose password is in --password-file or $REDLOCK_PASSWORD", Sources: cli.EnvVars("REDLOCK_USER"),
 		},
 	}, previousFlags()...)
 }
@@ -121,7 +122,7 @@ func withAdmin(action func(context.Context, *cli.Command, *admin.Admin) error) c
 // nodeOptions returns the nodes that the flags name, and how to reach them. It waits for files
 // until ctx ends.
 func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []redlock.Option) ([]string, []redlock.Option, error) {
-	warnOfMisspeltVariables(c)
+	warnOfIgnoredVariables(c)
 	addrs, own, err := listFlags{Command: c}.options(ctx, log)
 	if err != nil {
 		return nil, nil, err
@@ -171,15 +172,27 @@ func (c listFlags) options(ctx context.Context, log *slog.Logger) ([]string, []r
 			return nil, nil, err
 		}
 		opts = append(opts, redlock.WithCredentials(credentials))
+	} else if credentials := c.variableCredentials(parsed); credentials != nil {
+		opts = append(opts, redlock.WithCredentials(credentials))
 	} else if user != "" && !slices.ContainsFunc(parsed, func(a pool.Address) bool { return a.User == user }) {
 		// A script may set REDLOCK_USER only to build its URLs, which is no mistake.
-		return nil, nil, usage("--%s needs --%s", c.name(flagUser), c.name(flagPasswordFile))
+		return nil, nil, usage("--%s needs --%s or %s", c.name(flagUser), c.name(flagPasswordFile), variableOf(c.name(settingPassword)))
 	}
 	config, err := tlsConfig(ctx, c, log)
 	if config != nil {
 		opts = append(opts, redlock.WithTLSConfig(config))
 	}
 	return addrs, opts, err
+}
+
+// shortestGuard returns the shortest guard that any list has, or limit if that is shorter.
+func shortestGuard(c *cli.Command, limit time.Duration) time.Duration {
+	for _, flag := range []string{flagRestartGuard, flagFailoverGuard, previous + flagRestartGuard, previous + flagFailoverGuard} {
+		if guard := c.Duration(flag); guard > 0 {
+			limit = min(limit, guard)
+		}
+	}
+	return limit
 }
 
 // value returns the text of a flag for the list.
@@ -205,6 +218,17 @@ func trimStray(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool {
 		return unicode.In(r, unicode.White_Space, unicode.Quotation_Mark, unicode.Cc, unicode.Cf)
 	})
+}
+
+// variableCredentials returns those with the password in the environment, or nil if there is none. A
+// script may set the variable only to build its URLs, so a password in an address prevails.
+func (c listFlags) variableCredentials(addrs []pool.Address) pool.CredentialsFunc {
+	password := os.Getenv(variableOf(c.name(settingPassword)))
+	if password == "" || slices.ContainsFunc(addrs, func(a pool.Address) bool { return a.Password() != "" }) {
+		return nil
+	}
+	user := strings.TrimSpace(c.value(flagUser))
+	return func(context.Context) (string, string, error) { return user, password, nil }
 }
 
 // fileCredentials combines a user with the password in a file.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -89,7 +88,7 @@ func TestWhatOthersHaveChosenDoesNotSteerTheTerminal(t *testing.T) {
 	for _, args := range [][]string{{"inspect", name}, {"list"}, {"break", "--yes", name}} {
 		_, out, _ := program(t.Context(), env, args...)
 		assert.NotContains(t, out, "\x1b")
-		assert.Contains(t, out, `"\x1b[2J a\nb"`)
+		assert.Contains(t, out, `$'\x1b[2J a\nb'`)
 	}
 }
 
@@ -144,7 +143,7 @@ func TestNamesThatAreNoTextCanBeToldApartAndGivenBack(t *testing.T) {
 
 	_, out, _ = program(t.Context(), env, "list")
 	for _, name := range names {
-		assert.Contains(t, out, strconv.Quote(name)+"\n")
+		assert.Contains(t, out, plain(name)+"\n")
 	}
 }
 
@@ -337,4 +336,9 @@ func TestOperatingCommandsRefuseNonsense(t *testing.T) {
 		}
 		assert.Contains(t, errs, want, args)
 	}
+}
+
+// oneOutageText evens out how the nodes' absence is seen.
+func oneOutageText(text string) string {
+	return strings.ReplaceAll(text, "connection reset by peer", "connection refused")
 }

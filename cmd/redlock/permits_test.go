@@ -40,7 +40,7 @@ func TestInspectPointsToThePermitsOfAName(t *testing.T) {
 		`this is a permit: job has 2 permits held, and 1 waiter for any of them; see redlock list 'job/*'`: {
 			Name: "job/1", Semaphore: &admin.Semaphore{Name: "job", Held: 2, Waiters: 1},
 		},
-		`the plain lock is free, but "a'*\x1b" has at least 1 permit held; see redlock list $'a\'\\*\x1b/*'`: {
+		`the plain lock is free, but $'a\x27*\x1b' has at least 1 permit held; see redlock list $'a\x27\\*\x1b/*'`: {
 			Name: "a'*\x1b", Semaphore: &admin.Semaphore{Name: "a'*\x1b", Held: 1},
 		},
 	} {

@@ -4,12 +4,10 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,10 +16,6 @@ import (
 
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
-
-// eventually bounds what takes no time on a machine that has nothing else to
-// do.
-const eventually = 30 * time.Second
 
 // process is a run of the command in a process of its own, which is what
 // tests of signals, process groups and exit statuses need.
@@ -32,24 +26,6 @@ type process struct {
 	lines  chan string // of standard output; closed when nobody has that any more
 	stderr buffer
 	ended  chan struct{} // closed when the command has ended
-}
-
-// buffer is a bytes.Buffer that several goroutines may use.
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }
 
 // commandLine returns the command, ready to be started, on the nodes of a

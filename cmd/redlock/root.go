@@ -105,6 +105,9 @@ func newRoot(after rest) *cli.Command {
 			c.Hidden = false
 			c.Usage = "print a script that completes commands and flags in bash, zsh, fish or pwsh"
 			c.OnUsageError = onUsageError
+			c.Action = func(context.Context, *cli.Command) error { // Each known shell is a subcommand.
+				return usage("completion: want bash, zsh, fish or pwsh")
+			}
 		},
 		Commands: []*cli.Command{
 			newRun(after),

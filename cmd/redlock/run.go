@@ -18,6 +18,7 @@ import (
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/child"
 	"github.com/redquorum/go-redlock/internal/compat"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
@@ -25,6 +26,9 @@ import (
 const (
 	runTTL   = 30 * time.Second
 	runGrace = 5 * time.Second
+	// runRenewals is how many renewals fit into a TTL. The grace takes up to a third of the TTL from
+	// what an outage may last, so the library's three renewals would leave almost nothing.
+	runRenewals = 8
 )
 
 func newRun(after rest) *cli.Command {
@@ -61,9 +65,12 @@ The exit status is that of CMD, or
 		Flags: []cli.Flag{
 			&durationFlag{
 				Name: flagOnce, HideDefault: true,
-				Usage: "skip CMD if another run has started it within `WINDOW`, or is running it; the lock is kept up to 5s longer",
+				Usage: "skip CMD if another run has started it within `WINDOW`, or is running it; the lock is kept for WINDOW plus --wait, which is then 1s to 5s by default",
 			},
-			&durationFlag{Name: "ttl", Usage: "how long the lock stays if this command is killed", Value: runTTL},
+			&durationFlag{
+				Name: flagTTL, Sources: cli.EnvVars(variableOf(flagTTL)), HideDefault: true,
+				Usage: "how long the lock stays if this command is killed (default: 30s, or the guard if that is shorter)",
+			},
 			&durationFlag{
 				Name: "wait", Config: durationConfig{bareSeconds: true}, HideDefault: true,
 				Usage: "wait no longer than this for the lock; a number without a unit means seconds, and 0 means --try (default: unlimited)",
@@ -117,13 +124,15 @@ type runner struct {
 	warnings *slog.Logger // prints even without --verbose
 	names    []string
 	child    *exec.Cmd
+	ttl      time.Duration
 	grace    time.Duration
 }
 
 // newRunner returns a runner even if it returns an error.
 func newRunner(c *cli.Command, command rest) (*runner, error) {
 	r := &runner{Command: c, log: logger(c), warnings: loggerAt(c, slog.LevelWarn), names: c.Args().Slice()}
-	ttl, longest := c.Duration("ttl"), c.Duration("max-hold")
+	r.ttl = ttlOf(c)
+	ttl, longest := r.ttl, c.Duration("max-hold")
 	r.grace = c.Duration("grace")
 	if !c.IsSet("grace") {
 		r.grace = min(runGrace, ttl/3)
@@ -158,10 +167,10 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	case code < 0 || code > 255:
 		return r, usage("run: --conflict-exit-code %d: want 0 to 255", code)
 	}
-	if err := cmp.Or(r.checkOnce(), r.checkShared()); err != nil {
+	if err := cmp.Or(refuseFlagsAmongNames(c, r.names), r.checkOnce(), r.checkShared()); err != nil {
 		return r, err
 	}
-	warnOfMisreadNames(r.warnings, r.names)
+	warnOfMisreadNames(c, r.warnings, r.names)
 	if nodeAmongNames(nodes(c, flagNodes), r.names) || nodeAmongNames(nodes(c, flagPreviousNodes), r.names) {
 		r.warnings.Warn("using only one node, and locking a name that looks like another; put quotes around a list of nodes")
 	}
@@ -170,6 +179,16 @@ func newRunner(c *cli.Command, command rest) (*runner, error) {
 	// Look the command up before waiting for the lock, so that a typo fails at once.
 	_, err := exec.LookPath(command[0])
 	return r, withStartStatus(err)
+}
+
+// ttlOf returns the TTL that is given, or else the default, which must fit within the guards. An empty
+// variable gives none.
+func ttlOf(c *cli.Command) time.Duration {
+	value, inEnvironment := os.LookupEnv(variableOf(flagTTL))
+	if ttl := c.Duration(flagTTL); ttl != 0 || c.IsSet(flagTTL) && (!inEnvironment || value != "") {
+		return ttl
+	}
+	return shortestGuard(c, runTTL)
 }
 
 // checkShared refuses what cannot be combined with --shared.
@@ -249,7 +268,7 @@ func (r *runner) run(ctx context.Context) error {
 	released := lock.Release(ctx)
 	if err != nil && !result.Stopped && (r.IsSet("min-hold") || r.IsSet(flagOnce)) { // CMD was never started, so others may try at once
 		for _, name := range lock.Names() {
-			compat.Discard(locker, name, lock.Token(), r.Duration("ttl"), compat.Rules{})
+			compat.Discard(locker, name, lock.Token(), r.ttl, compat.Rules{})
 		}
 	}
 	switch {
@@ -272,30 +291,35 @@ func (r *runner) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) connect(ctx context.Context, observer redlock.Observer) (*redlock.Locker, error) {
+// lockOptions returns what the flags say about the lock.
+func (r *runner) lockOptions() []redlock.Option {
 	opts := []redlock.Option{
-		redlock.WithObserver(observer),
 		redlock.WithAutoRenew(true),
-		redlock.WithTTL(r.Duration("ttl")),
+		config.LockFunc(func(c *config.Lock) { c.Renewals = runRenewals }),
+		redlock.WithTTL(r.ttl),
 		redlock.WithOutageTolerance(r.Duration("outage-tolerance")),
 		redlock.WithWaitForGuard(r.Bool("wait-for-guard")),
 		redlock.WithFencing(r.Bool("fence")),
 		redlock.WithMinHold(r.Duration("min-hold")),
 		redlock.WithMaxHold(r.Duration("max-hold")),
 	}
-	wait := r.wait()
-	if wait != 0 {
+	if wait := r.wait(); wait != 0 {
 		opts = append(opts, redlock.WithMaxWait(wait))
 	}
 	if r.IsSet("owner") {
 		opts = append(opts, redlock.WithOwner(r.String("owner")))
 	}
+	return opts
+}
+
+func (r *runner) connect(ctx context.Context, observer redlock.Observer) (*redlock.Locker, error) {
+	wait := r.wait()
 	if r.IsSet(flagOnce) {
 		wait = r.onceTerms().Wait // A start that is delayed beyond the window would repeat the job.
 	}
 	ctx, cancel := limitReading(ctx, wait)
 	defer cancel()
-	return connect(ctx, r.Command, r.log, opts...)
+	return connect(ctx, r.Command, r.log, append(r.lockOptions(), redlock.WithObserver(observer))...)
 }
 
 // wait returns the limit of the wait, or 0 if there is none.
@@ -338,15 +362,16 @@ func (r *runner) acquire(ctx context.Context, locker *redlock.Locker, waiting *p
 	return locker.AcquireAll(ctx, r.names, opts...)
 }
 
+// margin is that of [keep]. It allows for a renewal that times out and one retry, and is capped so
+// that it begins after the automatic renewal is due.
+func (r *runner) margin() time.Duration { return min(2*r.Duration(flagNodeTimeout), r.ttl/8) }
+
 // runCommand runs the command under the lock. It returns an error if the command could not be
 // started, or had to be stopped.
 func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *child.Signals) (child.Result, error) {
 	r.log.Info("acquired", "names", lock.Names(), "owner", lock.Owner(), "fencing_token", lock.FencingToken(), "shared", lock.Shared())
 	r.child.Env = r.environment(lock)
-	// The margin allows for a renewal that times out and one retry. It is capped so that it begins
-	// after the automatic renewal is due.
-	margin := min(2*r.Duration(flagNodeTimeout), r.Duration("ttl")/8)
-	held, done := keep(ctx, lock, r.grace, margin)
+	held, done := keep(ctx, lock, r.grace, r.margin())
 	defer done()
 	context.AfterFunc(held, func() {
 		if cause := context.Cause(held); !errors.Is(cause, context.Canceled) {
@@ -366,6 +391,8 @@ func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *ch
 		},
 	})
 	switch {
+	case errors.Is(err, fs.ErrNotExist): // The file was there when it was looked up.
+		return result, withStartStatus(fmt.Errorf("%w; check the interpreter in its #! line, and that its line ends are not CRLF", err))
 	case err != nil:
 		return result, withStartStatus(err)
 	case result.Stopped:

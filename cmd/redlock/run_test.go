@@ -139,7 +139,7 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run -- true", 196, "run: no name to lock"},
 		{"run job true", 196, `run: no command: put "--" before it`},
 		{"run job --", 196, `run: no command after "--"`},
-		{"run --nonsense job -- true", 196, "flag provided but not defined: -nonsense"},
+		{"run --nonsense job -- true", 196, "flag provided but not defined: --nonsense"},
 		{"run --ttl never job -- true", 196, "invalid value"},
 		{"run --ttl -5s job -- true", 196, "run: --ttl -5s"},
 		{"run --ttl 1ms job -- true", 196, "--ttl 1ms"},
@@ -153,7 +153,7 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --nodes localhost:1,localhost:2 job -- true", 196, "2 nodes: an even number"},
 		{"run --nodes localhost:1 --outage-tolerance 0s job -- true", 194, "redlock: connection refused"},
 		{"run --nodes localhost:1 --try job -- true", 194, "redlock: connection refused"},
-		{"--nonsense run job -- true", 2, "flag provided but not defined: -nonsense"},
+		{"--nonsense run job -- true", 2, "flag provided but not defined: --nonsense"},
 	} {
 		args := strings.Fields(strings.ReplaceAll(test.args, "\t", "\x00"))
 		for i := range args {
@@ -275,11 +275,6 @@ func TestALockThatCannotBeRenewedStopsTheCommandBeforeItEnds(t *testing.T) {
 	assert.Equal(t, 195, p.status())
 	assert.Regexp(t, `^redlock: .*connection refused.*; cannot renew "job".*; the lock is running out; the command was stopped; the release was not confirmed\n$`,
 		oneOutageText(p.stderr.String()))
-}
-
-// oneOutageText evens out how the nodes' absence is seen.
-func oneOutageText(text string) string {
-	return strings.ReplaceAll(text, "connection reset by peer", "connection refused")
 }
 
 func TestHoldsHaveBounds(t *testing.T) {

@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
@@ -25,16 +23,6 @@ func semaphoreText(s *admin.Status) string {
 		state = "at least " + state // Free permits can hide the holders of later ones.
 	}
 	return fmt.Sprintf("%s %s has %s; see redlock list %s\n", lead, plain(sem.Name), state, shellWord(sem.Pattern()))
-}
-
-// shellWord quotes a text for bash, and escapes what could steer the terminal.
-func shellWord(text string) string {
-	quoted := strconv.Quote(text)
-	escaped := strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`)
-	if escaped == text {
-		return "'" + text + "'"
-	}
-	return "$'" + escaped + "'"
 }
 
 // semaphoreReport is admin.Semaphore in JSON.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"slices"
@@ -12,10 +13,16 @@ import (
 
 const envPrefix = "REDLOCK_"
 
-// warnOfMisspeltVariables warns of each variable that resembles that of a setting which is not
-// given. Other unknown variables pass in silence, because scripts, Kubernetes and redlock run define
+// The settings that have a variable, but no flag of [nodeFlags].
+const (
+	flagTTL         = "ttl"
+	settingPassword = "password" // Every user could read a flag.
+)
+
+// warnOfIgnoredVariables warns of each variable that may be meant as a setting which is not given.
+// Other unknown variables pass in silence, because scripts, Kubernetes and redlock run define
 // their own with this prefix, and cron mails every warning.
-func warnOfMisspeltVariables(c *cli.Command) {
+func warnOfIgnoredVariables(c *cli.Command) {
 	given := func(flag string) bool { return c.IsSet(flag) || os.Getenv(variableOf(flag)) != "" }
 	log := loggerAt(c, slog.LevelWarn)
 	for _, entry := range os.Environ() {
@@ -30,31 +37,68 @@ func warnOfMisspeltVariables(c *cli.Command) {
 		}
 		log.Warn("ignoring a variable that looks misspelt", "variable", elide(name, maxWord), "did_you_mean", strings.Join(meant, " or "))
 	}
+	for _, f := range c.Flags {
+		if flag := f.Names()[0]; os.Getenv(variableOf(flag)) != "" && !c.IsSet(flag) {
+			log.Warn("ignoring a variable, because this flag has none", "variable", variableOf(flag), "flag", "--"+flag)
+		}
+	}
 }
 
-// variableOf returns the variable of one of the [nodeFlags].
+// variableOf returns the variable that is named after a flag or a setting.
 func variableOf(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// flagsMeantBy returns the flags whose variables a name resembles. Nothing else reveals that a guard
-// is off, so for guards it also accepts words that are missing, added or in another order.
-func flagsMeantBy(name string) []string {
-	words := wordsOf(name)
-	var flags []string
+// settings returns the names of everything that has a variable.
+func settings() []string {
+	all := []string{flagTTL, settingPassword, previous + settingPassword}
 	for _, f := range nodeFlags() {
-		flag := f.Names()[0]
+		all = append(all, f.Names()[0])
+	}
+	return all
+}
+
+// synonyms are words that people use instead of ours.
+var synonyms = map[string]string{"OLD": "PREVIOUS", "PREV": "PREVIOUS", "NAMESPACE": "PREFIX", "EXPIRY": "TTL"}
+
+// flagsMeantBy returns the settings whose variables a name resembles: it has typos, or words that are
+// missing, added or in another order. A wrong key prefix or guard fails no command, so any name with
+// one of these two words counts.
+func flagsMeantBy(name string) []string {
+	words, all := wordsOf(name), settings()
+	if i := slices.IndexFunc(all, func(flag string) bool { return variableOf(flag) == name }); i >= 0 {
+		return all[i : i+1]
+	}
+	for i, word := range words {
+		words[i] = cmp.Or(synonyms[word], word)
+	}
+	isOurs := len(words) > 1 && words[0]+"_" == envPrefix && !slices.Contains(exported, strings.Join(words, "_"))
+	var misspelt, reworded, related []string
+	for _, flag := range all {
 		known := wordsOf(variableOf(flag))
 		setting, ofPrevious := strings.CutPrefix(flag, previous)
-		typos := len(strings.Join(wordsOf(setting), "")) / 4
-		isGuard := (setting == flagRestartGuard || setting == flagFailoverGuard) && ofPrevious == slices.Contains(words, "PREVIOUS")
-		if withinTypos(strings.Join(words, ""), strings.Join(known, ""), typos) ||
-			isGuard && len(words) > 1 && words[0] == known[0] && (containsAll(known, words) || containsAll(words, known)) {
-			flags = append(flags, flag)
+		subject := known[len(known)-1]
+		switch {
+		case withinTypos(strings.Join(words, ""), strings.Join(known, ""), len(strings.ReplaceAll(setting, "-", ""))/4):
+			misspelt = append(misspelt, flag)
+		case !isOurs || ofPrevious != slices.Contains(words, "PREVIOUS"):
+		case containsAll(known, words), containsAll(words, known):
+			reworded = append(reworded, flag)
+		case (subject == "PREFIX" || subject == "GUARD") && slices.Contains(words, subject):
+			related = append(related, flag)
 		}
 	}
-	return flags
+	switch {
+	case misspelt != nil:
+		return misspelt
+	case reworded != nil:
+		return reworded
+	}
+	return related
 }
+
+// exported are the variables that redlock run gives its program, which may call redlock again.
+var exported = []string{"REDLOCK_NAME", "REDLOCK_TOKEN", "REDLOCK_FENCING_TOKEN"}
 
 // wordsOf splits a name into words, so that case and separators make no difference.
 func wordsOf(name string) []string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -17,11 +18,18 @@ func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
 		{"REDLOCK_FAILOVER", "", "REDLOCK_FAILOVER_GUARD"},
 		{"REDLOCK_RESTART_GUARD_SECONDS", "", "REDLOCK_RESTART_GUARD"},
 		{"REDLOCK_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
+		{"REDLOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
+		{"REDLOCK_LOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
+		{"REDLOCK_NAMESPACE", "", "REDLOCK_KEY_PREFIX"},
+		{"REDLOCK_KEY", "", "REDLOCK_KEY_PREFIX or REDLOCK_TLS_KEY"},
+		{"REDLOCK_OLD_NODES", "", "REDLOCK_PREVIOUS_NODES"},
+		{"REDLOCK_PREVIOUS_PREFIX", "", "REDLOCK_PREVIOUS_KEY_PREFIX"},
+		{"REDLOCK_LOCK_TTL", "", "REDLOCK_TTL"},
 		{"REDLOCK_GUARD", "--failover-guard 1m", ""},
 		{"REDLOCK_KEY_PREFIX REDLOCK_KEY_PREFIX2", "", ""},
 		{"REDLOCK_NAME REDLOCK_TOKEN REDLOCK_FENCING_TOKEN REDLOCK_TEST_BACKEND", "", ""},
 		{"REDLOCK_SERVICE_HOST REDLOCK_PORT REDLOCK_EXPORTER_PORT_9121_TCP REDLOCK_TLS_PORT REDLOCK_FAILOVER_PORT", "", ""},
-		{"REDLOCK REDLOCK_PASSWORD REDLOCK_KEY REDLOCK_TIMEOUT REDLOCK_TTL REDIS_NODES", "", ""},
+		{"REDLOCK REDLOCK_PASSWORD REDLOCK_BINARY REDLOCK_TTL REDIS_NODES", "", ""},
 	} {
 		var env []string
 		for name := range strings.FieldsSeq(test.names) {
@@ -36,6 +44,11 @@ func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
 			assert.Regexp(t, "misspelt.* variable="+strings.Fields(test.names)[0]+` did_you_mean="?`+test.meant+"\"?\n", errs)
 		}
 	}
+}
+
+func TestAVariableThatIsNamedAfterAFlagWithoutOneGetsAWarning(t *testing.T) {
+	_, _, errs := program(t.Context(), []string{"REDLOCK_ONCE=50s", "REDLOCK_TTL=10s"}, "run", "job", "--", os.Args[0])
+	assert.Regexp(t, `^[^\n]*variable=REDLOCK_ONCE flag=--once\nredlock: no nodes`, errs)
 }
 
 func TestEveryVariableIsNamedAfterItsFlagAndResemblesNoOther(t *testing.T) {
@@ -53,6 +66,6 @@ func FuzzAnAddedByteIsOneTypo(f *testing.F) {
 		assert.False(t, withinTypos(right, wrong, 0))
 		assert.True(t, withinTypos(right, wrong, 1))
 		assert.True(t, withinTypos(wrong, right, 1))
-		assert.Equal(t, flagsMeantBy(wrong), flagsMeantBy(wrong+"_"))
+		assert.Equal(t, flagsMeantBy(wrong+"_"), flagsMeantBy(wrong+"__"))
 	})
 }

@@ -53,6 +53,7 @@ type Lock struct {
 	Exclusive       string // see [Exclusive]
 	Once            bool   // see [Once]
 	Window          time.Duration
+	Renewals        int // how many automatic renewals fit into a TTL, if more than three
 }
 
 // Compat is how the locks of another library differ from ours.

@@ -67,7 +67,7 @@ func (c *cluster) check(ctx context.Context, reach []redlock.Option) error {
 	}
 	defer func() { _ = a.Close() }() // it has only looked
 	if len(c.addrs) < 3 {
-		return errors.New("a single node has no minority that could fail: want 3 or more")
+		return errors.New("a single node has no minority that could fail: give 3 or more, or leave out --nodes and unset REDLOCK_NODES to use embedded ones")
 	}
 	status, err := a.Inspect(context.WithoutCancel(ctx), "redlock-demo")
 	for i := 0; err == nil && i < len(status.Nodes); i++ {

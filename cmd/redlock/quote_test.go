@@ -1,0 +1,32 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestBashReadsAShownNameAsThatName(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip(err)
+	}
+	names := []string{"", "job", "{a}:1", "{a,b}", "{1..3}", "Zoë", "cost $5 `echo`", "$(echo)", "it's `echo`", `a\nb`, "\xff1"}
+	for c := range rune(127) {
+		names = append(names, string(c+1), "a"+string(c+1)+"b")
+	}
+	script := `printf '%s\0'`
+	for _, name := range names {
+		require.False(t, strings.ContainsFunc(plain(name), func(r rune) bool { return r < ' ' }), "%q", name)
+		script += " " + plain(name)
+	}
+	bash := exec.CommandContext(t.Context(), "bash", "-c", script)
+	bash.Dir = t.TempDir()
+	require.NoError(t, os.WriteFile(bash.Dir+"/x", nil, 0o600)) // A wildcard would match it.
+	out, err := bash.Output()
+	require.NoError(t, err)
+	require.Equal(t, append(names, ""), strings.Split(string(out), "\x00"))
+	require.Equal(t, `{account}:42 "two words"`, plain("{account}:42")+" "+plain("two words"))
+}
