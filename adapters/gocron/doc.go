@@ -66,7 +66,8 @@
 // # Migrating from gocron-redis-lock
 //
 // gocron-redis-lock takes a redsync mutex that is named after the job. Give [redlock.New] the same
-// Redis and database as its only node, and keep the keys as they are: add no key prefix. Then old
+// Redis and database as its only node, and keep the keys as they are: if you have given it a key
+// prefix, pass the same one to [redlock.WithKeyPrefix], and otherwise add none. Then old
 // and new replicas exclude each other, and you can replace them one at a time.
 //
 // The old replicas have no minimum hold and ignore the guards. So until the last one is gone, a

@@ -38,8 +38,8 @@ type handle struct {
 func New(pools ...redis.Pool) *Redsync { return newRedsync(pools, true) }
 
 // NewWithOptions is [New] with options of package redlock: [redlock.WithNodeTimeout],
-// [redlock.WithRestartGuard], [redlock.WithFailoverGuard], [redlock.WithLogger] and [redlock.WithObserver].
-// It shares nothing with others. The options of a mutex go before those about locks.
+// [redlock.WithRestartGuard], [redlock.WithFailoverGuard], [redlock.WithKeyPrefix], [redlock.WithLogger]
+// and [redlock.WithObserver]. It shares nothing with others. The options of a mutex go before those about locks.
 //
 // To move to other nodes, pass [redlock.WithPrevious] with a Locker on the earlier ones. For a server
 // that is in both lists, make that Locker of the same redigo pool, go-redis client or address. A pool
