@@ -106,6 +106,22 @@ func TestAMoverAndAProcessWithEitherListTakeTurns(t *testing.T) {
 	})
 }
 
+// After a long hold, a release wakes a waiter at every node. After a short one it only visits the queues.
+func TestAMoversReleaseWakesAWaiterInEitherListAfterAShortHold(t *testing.T) {
+	inEachMove(t, func(t *testing.T, plain, mover deployment) {
+		holder, waiter := mover.locker(t), plain.locker(t)
+		for i := range 8 {
+			name := fmt.Sprint(job, i)
+			k := acquired(t, holder, name)
+			time.AfterFunc(time.Millisecond, func() { _ = k.Release(t.Context()) })
+			require.Less(t, took(func() {
+				_, err := waiter.Acquire(t.Context(), name)
+				require.NoError(t, err)
+			}), 25*time.Millisecond, name)
+		}
+	})
+}
+
 func TestEveryKindOfLockExcludesDuringAMove(t *testing.T) {
 	inEachMove(t, func(t *testing.T, plain, mover deployment) {
 		ctx, lockers := t.Context(), []*redlock.Locker{plain.locker(t, redlock.WithMaxWait(0)), mover.locker(t, redlock.WithMaxWait(0))}
