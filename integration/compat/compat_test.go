@@ -175,10 +175,9 @@ func (r rollout) testMove(t *testing.T, v version, destination []string) {
 	}
 	require.Equal(t, owner, old.must("resume", t.Name(), token).Owner)
 
-	mover.must("release", t.Name())
-	r.awaitKey(t, 0)
-	old.must("try", t.Name())
-	mover.refused("try", t.Name())
+	// The mover must not release a lock that another has resumed, so this takes another name.
+	old.must("try", t.Name()+"/other")
+	mover.refused("try", t.Name()+"/other")
 }
 
 func (r rollout) testJob(t *testing.T) {
