@@ -34,10 +34,7 @@ const (
 )
 
 // hasWon reports whether a key on these nodes has the quorum that its own client needs.
-func (l Look) hasWon(key Key, on lease.Set) bool {
-	_, won := l.Lists.Won(key.Mark, on)
-	return won
-}
+func (l Look) hasWon(key Key, on lease.Set) bool { return l.Lists.Won(key.Mark, on) }
 
 func (l Look) where(which func(Key) bool) (set lease.Set) {
 	for i, k := range l.Keys {

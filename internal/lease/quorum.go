@@ -111,19 +111,16 @@ func (l Lists) Mark() Mark {
 	return Mark(l.Current.Len())
 }
 
-// Won returns the lists in which a token with the mark has the quorum that its own client needs, if
-// it is on these nodes. It returns false if there are none, as for a failed attempt. The token of a
-// mover has not won with one list, and neither has that of a client with the other list.
-func (l Lists) Won(mark Mark, on Set) (Lists, bool) {
-	if l.Quorum(on) {
-		return l, true
-	}
+// Won reports whether a token with the mark has the quorum that its own client needs, if it is on
+// these nodes. The token of a mover has not won with one list, and neither has that of a client
+// with the other list.
+func (l Lists) Won(mark Mark, on Set) bool {
 	for list := range l.All {
 		if on.MostOf(list) && (mark == Unmarked || int(mark) == list.Len()) {
-			return Lists{Current: list}, true
+			return true
 		}
 	}
-	return Lists{}, false
+	return l.Quorum(on)
 }
 
 // Conflicts reports whether the mark proves that its client and this one can hold a lock at the same

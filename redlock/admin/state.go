@@ -35,10 +35,7 @@ func (h holding) with(node int, ttl time.Duration, marks ...lease.Mark) holding 
 
 // winsOn reports whether the token would have its quorum if it were on these nodes.
 func (h holding) winsOn(lists lease.Lists, nodes lease.Set) bool {
-	return slices.ContainsFunc(h.marks, func(mark lease.Mark) bool {
-		_, won := lists.Won(mark, nodes)
-		return won
-	})
+	return slices.ContainsFunc(h.marks, func(mark lease.Mark) bool { return lists.Won(mark, nodes) })
 }
 
 // lasts returns for how long the token keeps its quorum. Without one, it returns the shortest TTL.
