@@ -49,7 +49,8 @@
 //
 //   - After a reset, renewals and releases are sent again. A release that was sent twice cannot
 //     tell whether its keys were gone before, and reports success. The Locker repeats an attempt
-//     with a new token, so an observer sees two.
+//     with a new token, so an observer sees two. If the node refuses the second attempt because
+//     the release of the first must be sent again, the attempt is sent once more behind that release.
 //   - After half a timeout of silence, the pool tests a new connection. If only that one replies,
 //     the old one counts as reset. This saves the operation if connecting takes less than a tenth
 //     of the timeout. If the connections to Sentinels are silent too, it does so only after ten

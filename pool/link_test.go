@@ -266,6 +266,37 @@ func TestAnAcquireThatFoundNoScriptIsNotSentAgainUnlessWanted(t *testing.T) {
 	})
 }
 
+// The node refuses every acquisition, and has lost the script for releases.
+func TestARefusedAcquireThatHasOvertakenAReleaseIsSentOnceMore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var executed []string
+		f := serve(t, &fake{handle: func(_ int, _ net.Conn, args []string) string {
+			time.Sleep(time.Millisecond)
+			key := args[3]
+			isRelease := key == "released"
+			if isRelease && args[0] == "EVALSHA" {
+				return "-NOSCRIPT No matching script.\r\n"
+			}
+			executed = append(executed, key)
+			if isRelease {
+				return ":1\r\n"
+			}
+			return "*3\r\n:1000\r\n$0\r\n\r\n:1\r\n"
+		}})
+		r := f.rig(t)
+		r.mustCall(t, acquire("before", "token"))
+		b := newBox()
+		r.send(b, release("released"))
+		overtaker := r.send(b, acquire("overtaker", "token"))
+		r.send(b, release("released")) // the second copy of the acquisition overtakes this one
+		require.NoError(t, b.await(t, overtaker).Err)
+		time.Sleep(time.Second)
+		r.mustCall(t, acquire("after", "token"))
+		assert.Equal(t, []string{"before", "overtaker", "released", "overtaker", "released", "after"}, executed)
+	})
+}
+
 // A node that answers NOSCRIPT to the source is not asked again: nobody would ever end it.
 func TestACallIsSentAgainOnce(t *testing.T) {
 	t.Parallel()

@@ -60,6 +60,8 @@ func (p *Pool) replied(l *link, result Result) bool {
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
 			p.master = true
 			retried = p.verifyLateGrantLocked(&c, result)
+		} else if c.acquires() {
+			retried = p.retryOvertakerLocked(l, c)
 		}
 	}
 	if l.drained != nil && p.flight.len() == 0 {
@@ -101,6 +103,20 @@ func (p *Pool) retryRefusedLocked(l *link, c Call, kind refusal.Kind) bool {
 	default:
 		return false
 	}
+	if c.Script.Effect == 0 { // it may be a release, and the calls in flight now go before it
+		l.lastOvertaker = l.replies + uint64(p.flight.len())
+	}
+	p.requeueLocked(c)
+	return true
+}
+
+// retryOvertakerLocked queues an acquisition again that has found its keys taken, if it has overtaken
+// a release, and reports whether it did. The keys may be those which that release is about to delete.
+func (p *Pool) retryOvertakerLocked(l *link, c Call) bool {
+	if l.replies > l.lastOvertaker || c.reordered || !c.To.Wanted() {
+		return false
+	}
+	c.reordered = true
 	p.requeueLocked(c)
 	return true
 }

@@ -81,3 +81,29 @@ func TestAReleaseThatIsSentTwiceToARestartedServerIsNoLoss(t *testing.T) {
 		require.NoError(t, k.Release(t.Context()))
 	})
 }
+
+// The first attempt gets one node, and is repeated for the sake of another. Its release reaches the
+// first node before the second attempt does, but is sent back for want of the script.
+func TestARepeatedAttemptIsNotRefusedForTheKeyOfTheFirst(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.Node(2).Stop()
+		var epoch atomic.Int32
+		l := newLocker(t, c, withHooks(c.Dial, func(conn *hookedConn, addr string) {
+			opened := epoch.Load()
+			conn.write = func(p []byte) (int, error) {
+				if addr == c.Addrs()[0] && epoch.Load() != opened {
+					time.Sleep(50 * time.Millisecond) // until the other node has granted
+					return 0, syscall.ECONNRESET
+				}
+				return conn.Conn.Write(p)
+			}
+		}))
+		c.Node(1).FlushScripts()
+		c.Node(1).SetReplyDelay(10 * time.Millisecond)
+		time.Sleep(time.Second)
+		epoch.Add(1)
+
+		requireHolders(t, c, acquired(t, l, job), 2)
+	})
+}
