@@ -4,7 +4,7 @@ go 1.25
 
 require (
 	github.com/redis/go-redis/v9 v9.9.0
-	github.com/redquorum/go-redlock v0.0.0-20261226234054-97ec23e0f117
+	github.com/redquorum/go-redlock v0.0.0-20261227043110-2757db49a141
 	github.com/stretchr/testify v1.12.1
 )
 
