@@ -121,7 +121,7 @@ func flagsMeantBy(name string) []string {
 		setting, ofPrevious := strings.CutPrefix(flag, previous)
 		subject := known[len(known)-1]
 		switch {
-		case withinTypos(strings.Join(words, ""), strings.Join(known, ""), len(strings.ReplaceAll(setting, "-", ""))/4):
+		case withinTypos(strings.Join(words, ""), strings.Join(known, ""), max(1, len(strings.ReplaceAll(setting, "-", ""))/4)):
 			misspelt = append(misspelt, flag)
 		case !isOurs || ofPrevious != slices.Contains(words, "PREVIOUS"):
 		case containsAll(known, words), containsAll(words, known):
