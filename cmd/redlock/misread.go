@@ -69,8 +69,8 @@ func warnOfSwallowedFlags(c *cli.Command) {
 }
 
 // unexpanded matches a variable or a command that no shell has replaced, as in a crontab's variables
-// or a container's arguments.
-var unexpanded = regexp.MustCompile("\\$([{(]\\w|[A-Z_]{2,}\\b)|`")
+// or a container's arguments. Within a word, as in Report$Daily, only capitals make a variable.
+var unexpanded = regexp.MustCompile("\\$([{(]\\w|[A-Z_]{2,}\\b)|\\B\\$[A-Za-z_]|`")
 
 // warnOfMisreadNames warns of the first name that was probably not meant as it stands. The command
 // line is valid, so it still runs.

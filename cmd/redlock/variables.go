@@ -69,16 +69,22 @@ var beyondAPrefix = regexp.MustCompile(`\s|\W#|^=`)
 func warnOfMisreadPrefixes(c *cli.Command) {
 	log := loggerAt(c, slog.LevelWarn)
 	for _, flag := range []string{flagKeyPrefix, previous + flagKeyPrefix} {
-		given, variable := c.String(flag), os.Getenv(variableOf(flag))
+		prefix, err := keyPrefix(c, flag)
+		source := slog.String("variable", variableOf(flag))
+		if c.IsSet(flag) {
+			source = slog.String("flag", "--"+flag)
+		}
+		// The value is not shown, because another assignment on its line may be a password.
+		const effect = ", so clients without that are not excluded"
 		switch {
-		case strings.Trim(given, `"' `) != trimStray(given): // The flag is the way to mean plain quotes and spaces.
-			log.Warn("using a key prefix with a typographic quote or an invisible character at one end, so clients without that are not excluded",
-				"flag", "--"+flag, "prefix", elide(given, maxWord))
-		case c.IsSet(flag) || variable != trimStray(variable): // keyPrefix refuses such a variable.
-		case beyondAPrefix.MatchString(variable) || unexpanded.MatchString(variable):
-			// The value is not shown, because another assignment on its line may be a password.
-			log.Warn("using a key prefix that seems to include a comment, a second setting or an unexpanded variable, so clients without that are "+
-				"not excluded; give each comment and setting its own line, or use --"+flag+" if it is meant", "variable", variableOf(flag))
+		case err != nil: // The command ends with that error.
+		case prefix != trimStray(prefix):
+			log.Warn("using a key prefix that has a space, quotes or an invisible character at one end"+effect, source)
+		case unexpanded.MatchString(prefix):
+			log.Warn("using a key prefix that seems to include an unexpanded variable or command"+effect, source)
+		case !c.IsSet(flag) && beyondAPrefix.MatchString(prefix):
+			log.Warn("using a key prefix that seems to include a comment or a second setting"+effect+
+				"; give each comment and setting its own line, or use --"+flag+" if it is meant", source)
 		}
 	}
 }
