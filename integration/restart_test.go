@@ -79,6 +79,7 @@ func TestAGuardedLockIsRenewedAndReleasedOnNodesThatRestarted(t *testing.T) {
 	c := nodes.Start(t, 3, nodes.WithAOF())
 	unguarded, err := newLocker(t, c, redlock.WithNodeTimeout(eventually)).TryAcquire(t.Context(), "job", redlock.WithTTL(time.Minute))
 	require.NoError(t, err)
+	requireRefilled(t, unguarded, c.Nodes()...) // TryAcquire returns when two nodes have the key
 	// New nodes are in quarantine, too. So throughout the test a key can be renewed, but not restored.
 	k, err := newLocker(t, c, redlock.WithRestartGuard(time.Minute)).Resume(t.Context(), []string{"job"}, unguarded.Token(), redlock.WithTTL(time.Minute))
 	require.NoError(t, err)
