@@ -82,8 +82,8 @@ func TestAReleaseThatIsSentTwiceToARestartedServerIsNoLoss(t *testing.T) {
 	})
 }
 
-// The first attempt gets one node, and is repeated for the sake of another. Its release reaches the
-// first node before the second attempt does, but is sent back for want of the script.
+// Node 1 grants the first attempt, which is repeated because the connection to node 0 is reset. Node 1
+// has lost the release script, so it executes the second attempt before the release of the first.
 func TestARepeatedAttemptIsNotRefusedForTheKeyOfTheFirst(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
