@@ -89,7 +89,7 @@ func (l *link) hash(c *Call) any {
 	if c.withSource || l.doubtsRole(c) {
 		return nil
 	}
-	return l.hashes[c.Script.Script.Index]
+	return l.scripts.hash(c.Script)
 }
 
 // write sends the calls that wait, until there are none or the window is full.
@@ -210,7 +210,7 @@ func (l *link) encode(c *Call) (command string, args []any) {
 	}
 	command, script := "EVALSHA", l.hash(c)
 	if script == nil {
-		command, script = "EVAL", c.Script.Script.Source
+		command, script = "EVAL", l.scripts.source(c.Script)
 		if l.doubtsRole(c) {
 			script = c.Script.OnMasterOnly()
 		}

@@ -196,8 +196,8 @@ func WithNodeTimeout(d time.Duration) Option {
 // they have [WithWaitForGuard].
 //
 // It misses FLUSHALL, a failover before this process connected, and a failover and back. Behind a proxy
-// that keeps the connection, it misses a restart if another client reloads the scripts first.
-// [WithFailoverGuard] covers all of these.
+// that keeps the connection, it can miss a restart; docs/setup.md says when. [WithFailoverGuard]
+// covers all of these.
 func WithRestartGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.RestartGuard = maxTTL })
 }

@@ -270,8 +270,14 @@ func (s *service) guard(t *testing.T, with func(time.Duration) redlock.Option, n
 	for _, server := range s.servers {
 		require.NoError(t, server.Restart())
 	}
+	// A new client loads the scripts again. That must not hide the restart from the old one.
+	arrived := s.locker(t, opts...)
+	require.Eventually(t, func() bool {
+		_, _ = arrived.TryAcquire(t.Context(), "other") // A Locker connects at its first use.
+		return arrived.Nodes()[0].Connects > 0
+	}, patience, tick)
 	if newcomer {
-		rivals = append(rivals, s.locker(t, opts...))
+		rivals = append(rivals, arrived)
 	}
 	for i, rival := range rivals {
 		for ; lock.Validity() > 0; time.Sleep(tick) {

@@ -29,6 +29,9 @@ func (s *Script) Needed(guard bool) bool {
 	return !s.isGuard
 }
 
+// CanSetKeys reports whether some calls of the script set keys that are free; see [Call.SetsKeys].
+func (s *Script) CanSetKeys() bool { return s.guarded != nil || s.isGuard }
+
 //go:embed lua
 var files embed.FS
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -513,7 +514,7 @@ func (n *Node) answerLocked(c *conn, out []byte, command []string) []byte {
 		return appendReply(out, n.scriptLocked(c, script, keys, args))
 	case command[0] == "SCRIPT" && len(command) == 3:
 		for _, script := range scripts.All() {
-			if command[2] == script.Source {
+			if isSource(command[2], script) {
 				n.loaded[script.Index] = true
 				return bulk(out, hashes[script.Index])
 			}
@@ -552,6 +553,12 @@ func (n *Node) subscribed(out []byte, kind, channel string, count int) []byte {
 	return integerReply(bulk(bulk(append(out, "*3\r\n"...), kind), channel), int64(count))
 }
 
+// isSource reports whether text is the source of a script, with or without a comment at its end.
+func isSource(text string, script *scripts.Script) bool {
+	rest, ok := strings.CutPrefix(text, script.Source)
+	return ok && (rest == "" || strings.HasPrefix(rest, "--"))
+}
+
 // scriptCall takes an EVALSHA or EVAL apart; the script is nil if it is none of
 // ours.
 func scriptCall(command []string) (script *scripts.Script, keys, args []string) {
@@ -559,7 +566,7 @@ func scriptCall(command []string) (script *scripts.Script, keys, args []string) 
 		return nil, nil, nil
 	}
 	for _, script := range scripts.All() {
-		if command[1] == hashes[script.Index] || command[1] == script.Source {
+		if command[1] == hashes[script.Index] || isSource(command[1], script) {
 			rest := command[2:]
 			numKeys := int(integer(rest[0]))
 			return script, rest[1 : 1+numKeys], rest[1+numKeys:]

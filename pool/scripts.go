@@ -1,0 +1,134 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// This file loads the scripts on a new link, and keeps their hashes.
+//
+// A proxy may keep a connection open while its server restarts. The only sign of that is NOSCRIPT,
+// but all clients share the server's script cache, so the first to reload a script would hide the
+// restart from the others. Under the restart guard, a call that sets keys therefore uses a stamped
+// copy of its script, which ends with a comment that is derived from the server's run id. Clients of
+// the restarted server load copies with another stamp, and so with other hashes.
+
+// loadedScripts is what a link knows of its server's script cache.
+type loadedScripts struct {
+	plain, stamped hashes
+	stamp          string // empty without the restart guard, or if the server shows no run id
+}
+
+// hashes has a string for each script, boxed so that it is ready to be sent, or nil where the hash is unknown.
+type hashes [scripts.Count]any
+
+// hashSize is the length of a script's hash. Anything else, of any length, would be sent with every call.
+const hashSize = 40
+
+// store takes the reply to SCRIPT LOAD. A server without that command gets the source with each call.
+func (h *hashes) store(script *scripts.Script, hash string, err error) error {
+	if lacksCommand(err) {
+		return nil
+	}
+	if err == nil && len(hash) == hashSize {
+		h[script.Index] = hash
+	}
+	return err
+}
+
+// hash returns the hash by which the server knows the script of c, or nil.
+func (s *loadedScripts) hash(c *scripts.Call) any {
+	if s.stamp != "" && c.SetsKeys() {
+		return s.stamped[c.Script.Index]
+	}
+	return s.plain[c.Script.Index]
+}
+
+// source returns the text that has that hash. After NOSCRIPT, only calls that set keys wait until the
+// server is verified. Any other call may reach a restarted server, and must not load the old stamp there.
+func (s *loadedScripts) source(c *scripts.Call) string {
+	if c.SetsKeys() {
+		return c.Script.Source + s.stamp
+	}
+	return c.Script.Source
+}
+
+func (d *dialer) neededScripts() []*scripts.Script {
+	return slices.DeleteFunc(slices.Clone(scripts.All()), func(s *scripts.Script) bool { return !s.Needed(d.config.FailoverGuard > 0) })
+}
+
+// loadScripts loads the scripts on a link that has had its handshake without them.
+func (d *dialer) loadScripts(ctx context.Context, l *link) error {
+	if l.scripts = (loadedScripts{}); errors.Is(l.identity.Err, errKeyless) {
+		return nil
+	}
+	stop, needed := context.AfterFunc(ctx, l.cut), d.neededScripts()
+	queued := l.sendScripts(needed, "")
+	d.queueStamped(l, needed)
+	err := l.flushHandshake(queued)
+	if err == nil {
+		err = l.receiveHashes(&l.scripts.plain, needed)
+	}
+	if err == nil {
+		err = l.awaitStamped()
+	}
+	if !stop() {
+		err = cmp.Or(err, ctx.Err())
+	}
+	if err != nil {
+		return d.withEndpoint(l.endpoint, d.dialError(ctx, err))
+	}
+	return nil
+}
+
+// queueStamped queues the commands that load the stamped copies of some scripts, if the link needs them.
+// They share the round trip of the next command; [link.awaitStamped] reads their replies.
+func (d *dialer) queueStamped(l *link, load []*scripts.Script) {
+	load = slices.DeleteFunc(slices.Clone(load), func(s *scripts.Script) bool { return !s.CanSetKeys() })
+	if d.config.RestartGuard == 0 || l.identity.Server == 0 || len(load) == 0 {
+		return
+	}
+	l.scripts.stamp = fmt.Sprintf("-- server %x\n", l.identity.Server)
+	// If the server has restarted since the handshake, no NOSCRIPT will show that. So the identity is read again.
+	queued := cmp.Or(l.sendScripts(load, l.scripts.stamp), l.conn.Send("INFO", "server"))
+	l.stamping = sync.OnceValue(func() error {
+		if err := l.flushHandshake(queued); err != nil {
+			return err
+		}
+		err := l.receiveHashes(&l.scripts.stamped, load)
+		l.identity = parseIdentity(redis.String(l.conn.ReceiveWithTimeout(0)))
+		return cmp.Or(err, l.identity.Err)
+	})
+}
+
+// awaitStamped completes [dialer.queueStamped]. Later calls return the same error.
+func (l *link) awaitStamped() error {
+	if l.stamping == nil {
+		return nil
+	}
+	return l.stamping()
+}
+
+func (l *link) sendScripts(load []*scripts.Script, stamp string) (err error) {
+	for _, script := range load {
+		err = cmp.Or(err, l.conn.Send("SCRIPT", "LOAD", script.Source+stamp))
+	}
+	return err
+}
+
+// receiveHashes reads all replies to sendScripts, and returns the first error.
+func (l *link) receiveHashes(into *hashes, load []*scripts.Script) (first error) {
+	for _, script := range load {
+		hash, err := redis.String(l.conn.ReceiveWithTimeout(0))
+		first = cmp.Or(first, into.store(script, hash, err))
+	}
+	return first
+}
