@@ -4,7 +4,7 @@ go 1.25
 
 require (
 	github.com/redis/go-redis/v9 v9.9.0
-	github.com/redquorum/go-redlock v0.0.0-20261227054358-9e3e4b936bc5
+	github.com/redquorum/go-redlock v0.0.0-20261227091028-d35a7d98fca8
 	github.com/stretchr/testify v1.12.1
 )
 
