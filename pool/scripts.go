@@ -44,18 +44,24 @@ func (h *hashes) store(script *scripts.Script, hash string, err error) error {
 	return err
 }
 
+// usesStamp reports whether c uses the stamped copy of its script. To send a source also loads it, so a
+// stamped source must not reach a restarted server. A call that sets keys sends its source only after
+// NOSCRIPT, and waits until the server is verified. Other calls do not wait, nor do those without a hash.
+func (s *loadedScripts) usesStamp(c *scripts.Call) bool {
+	return c.SetsKeys() && s.stamped[c.Script.Index] != nil
+}
+
 // hash returns the hash by which the server knows the script of c, or nil.
 func (s *loadedScripts) hash(c *scripts.Call) any {
-	if s.stamp != "" && c.SetsKeys() {
+	if s.usesStamp(c) {
 		return s.stamped[c.Script.Index]
 	}
 	return s.plain[c.Script.Index]
 }
 
-// source returns the text that has that hash. After NOSCRIPT, only calls that set keys wait until the
-// server is verified. Any other call may reach a restarted server, and must not load the old stamp there.
+// source returns the text that has that hash.
 func (s *loadedScripts) source(c *scripts.Call) string {
-	if c.SetsKeys() {
+	if s.usesStamp(c) {
 		return c.Script.Source + s.stamp
 	}
 	return c.Script.Source

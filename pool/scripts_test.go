@@ -91,6 +91,19 @@ func TestAnotherClientDoesNotHideARestartBehindAProxy(t *testing.T) {
 	}
 }
 
+func TestAClientThatCannotLoadScriptsDoesNotHideARestartBehindAProxy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProxied(t)
+		restricted := serve(t, &fake{info: p.info, handle: p.handle, load: func(int, string) string { return "-NOPERM\r\n" }})
+		idle, busy := p.client(t), restricted.rig(t, withRestartGuard(time.Second))
+		busy.mustCall(t, acquire("other", "token"))
+		p.restart()
+		busy.call(t, acquire("other", "token"))
+		require.ErrorIs(t, idle.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
+	})
+}
+
 func TestARestartBehindAProxyIsNoticedWhileThePoolConnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
