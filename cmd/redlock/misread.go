@@ -60,17 +60,39 @@ func refuseFlagsAmongNames(c *cli.Command, names []string) error {
 func warnOfSwallowedFlags(c *cli.Command) {
 	for _, f := range slices.Concat(c.Flags, c.Root().Flags) {
 		if text, ok := f.(*cli.StringFlag); ok {
-			if flag, dashed := flagIn(c, c.String(text.Name)); dashed && flag != "" {
+			if flag := swallowedFlag(c, c.String(text.Name)); flag != "" {
 				loggerAt(c, slog.LevelWarn).Warn("taking a flag for the value of another, so it has no effect; the value may be an empty variable without quotes",
-					"flag", "--"+text.Name, "value", "--"+flag)
+					"flag", "--"+text.Name, "value", flag)
 			}
 		}
 	}
 }
 
-// unexpanded matches a variable or a command that no shell has replaced, as in a crontab's variables
-// or a container's arguments. Within a word, as in Report$Daily, only capitals make a variable.
-var unexpanded = regexp.MustCompile("\\$([{(]\\w|[A-Z_]{2,}\\b)|\\B\\$[A-Za-z_]|`")
+// swallowedFlag returns the flag that a value spells, with its hyphens, or "". A short flag may be
+// joined to its own value or to more flags, as in -w5.
+func swallowedFlag(c *cli.Command, value string) string {
+	if flag, dashed := flagIn(c, value); dashed && len(flag) > 1 {
+		return "--" + flag
+	}
+	value = trimStray(value)
+	if word := trimDashes(value); word != value && word != "" {
+		if flag, _ := flagIn(c, word[:1]); flag != "" {
+			return "-" + flag
+		}
+	}
+	return ""
+}
+
+// unexpanded matches a variable or a command that nothing has replaced, as in a crontab's variables
+// or a container's arguments.
+var unexpanded = regexp.MustCompile(strings.Join([]string{
+	`\$[{(]\w`,       // ${app} and $(app)
+	`\B\$[A-Za-z_]`,  // $app, but not Report$Daily
+	`\$[A-Z_]{2,}\b`, // report$APP
+	"`",              // `app`
+	`\B%[A-Z_]{3,}%`, // %APP%, but not the escapes of a URL
+	`\{\{.+\}\}`,     // {{ .App }}, but not a cluster's {tag}
+}, "|"))
 
 // warnOfMisreadNames warns of the first name that was probably not meant as it stands. The command
 // line is valid, so it still runs.
@@ -91,7 +113,7 @@ func doubtAbout(c *cli.Command, names []string, i int) string {
 	name := names[i]
 	switch flag, dashed := flagIn(c, name); {
 	case name != trimStray(name):
-		return "has a space, quotes or an invisible character at one end, so clients without that are not excluded"
+		return "has a space, quotes or an invisible character at one end, so a client with the intended name can run at the same time"
 	case unexpanded.MatchString(name):
 		return "seems to include a variable or a command that no shell has expanded"
 	case len(names) == 1: // The command needs a name, so the only one is no other kind of word.

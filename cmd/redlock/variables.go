@@ -75,7 +75,7 @@ func warnOfMisreadPrefixes(c *cli.Command) {
 			source = slog.String("flag", "--"+flag)
 		}
 		// The value is not shown, because another assignment on its line may be a password.
-		const effect = ", so clients without that are not excluded"
+		const effect = ", so a client with the intended prefix can hold the same lock"
 		switch {
 		case err != nil: // The command ends with that error.
 		case prefix != trimStray(prefix):
