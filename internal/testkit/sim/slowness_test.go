@@ -25,8 +25,8 @@ import (
 )
 
 // TestSlowIsNotFailed plays histories with the README's options on healthy nodes, while something is
-// slow but leaves the time for a renewal. No lock may be lost, a release waits for nothing but its own
-// reply, and a new process that can wait gets a lock although it is slow to connect.
+// slow but leaves the time for a renewal. No lock may be lost, a release on a busy connection waits for
+// nothing but its own reply, and a new process that can wait gets a lock although it is slow to connect.
 func TestSlowIsNotFailed(t *testing.T) {
 	s := newSearch(t, 400, func(seed uint64) *record { return playSlowness(seed, 1) })
 	s.require(t, s.run(t))
@@ -87,7 +87,7 @@ func playSlowness(seed uint64, scale int) *record {
 	}
 	holder := h.newLocker()
 	var locks []*redlock.Lock
-	for i := range 2 + r.IntN(4) {
+	for i := range 3 + r.IntN(4) {
 		k, err := holder.Acquire(ctx, strconv.Itoa(i))
 		if err != nil {
 			panic(err)
@@ -105,13 +105,13 @@ func playSlowness(seed uint64, scale int) *record {
 		newcomer.Go(h.runNewcomer)
 	}
 	time.Sleep(between(r, 0, 3*slowTTL))
-	h.release(locks[0])
+	h.releaseTwo(locks[0], locks[1])
 	if reset {
 		h.log("node", "the connections are reset")
 		h.cluster.Node(0).Cut()
 	}
 	time.Sleep(4 * slowTTL)
-	for _, k := range locks[1:] {
+	for _, k := range locks[2:] {
 		if err := k.Err(); err != nil {
 			h.violated("lost a lock: %v", err)
 		}
@@ -173,13 +173,29 @@ func (h *slowness) runNewcomer() {
 	h.count("newcomer")
 }
 
-func (h *slowness) release(k *redlock.Lock) {
+// releaseTwo judges one release on a connection that may have been quiet, and one on a busy connection.
+// After a quiet half second, calls wait for the Sentinels: see the rules ask and hold of package follow.
+// Watched locks do not prevent that, because their checks skip a turn while a reply is outstanding.
+func (h *slowness) releaseTwo(first, second *redlock.Lock) {
+	var hold time.Duration
+	if h.runID != "" {
+		hold = redlock.DefaultNodeTimeout / 2
+	}
+	var releases sync.WaitGroup
+	releases.Go(func() { h.release(first, hold) })
+	time.Sleep(hold)
+	h.release(second, 0)
+	releases.Wait()
+}
+
+// release allows the time for one reply, after a wait of at most hold.
+func (h *slowness) release(k *redlock.Lock, hold time.Duration) {
 	if err := k.Err(); err != nil {
 		h.violated("lost a lock: %v", err)
 	}
 	began := time.Now()
 	err := k.Release(h.ctx)
-	if took := time.Since(began); took > h.round.get()+20*time.Millisecond || err != nil && h.round.get() == 0 {
+	if took := time.Since(began); took > hold+h.round.get()+20*time.Millisecond || err != nil && h.round.get() == 0 {
 		h.violated("a release took %v: %v", took, err)
 	}
 	h.count("released")
