@@ -19,7 +19,9 @@
 //     would always beat the waiter that it has woken.
 //  3. claim: A waiter sleeps through another's claim. Otherwise near waiters would overtake a
 //     distant one. The client that caused the claim rechecks afterwards, in case nobody came.
-//  4. backoff: The head retries with exponential backoff, because a wake-up can be lost.
+//  4. backoff: The head retries with exponential backoff, because a wake-up can be lost. The
+//     backoff grows no faster than time passes. Otherwise the quick retries of other rules would
+//     put a waiter to sleep for seconds that has waited for milliseconds.
 //  5. recheck: The others only recheck, the less often the further back they are. They make an
 //     attempt once the queue has stalled, as it does behind a stopped process and a stray key.
 //  6. expiry: Nobody sleeps much beyond the holder's TTL. A crashed holder wakes nobody, and the

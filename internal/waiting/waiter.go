@@ -33,6 +33,7 @@ type Waiter struct {
 	refusedAt  time.Duration // when it ended
 	progressAt time.Duration // when the waiter last made an attempt or moved up
 	retries    int           // the attempts and rechecks since the last turn
+	retriedAt  time.Duration // when the first of them was counted
 	splits     int           // the attempts in a row that may have split the votes
 	splitDelay time.Duration // the sleep after the latest attempt if it is one of them, or 0
 	lackedAt   time.Duration // when an attempt first showed that a holder lacks the queue's node, or 0
@@ -91,7 +92,7 @@ func (w *Waiter) next(e Event, v View) Step {
 		if w.onTimer == Try {
 			return Step{Do: Try}
 		}
-		w.retries++
+		w.countRetry(v)
 		w.splitDelay = 0
 		return w.join()
 	case Admitted: // expiry
@@ -112,7 +113,7 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 		w.owed = false
 		return Step{Do: Try}
 	}
-	w.retries++
+	w.countRetry(v)
 	w.hasTurn, w.admitted = false, false
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
 		w.splits++
@@ -216,9 +217,16 @@ func (w *Waiter) retryDelay(v View) time.Duration {
 	return min(max(w.MinDelay+w.Random(w.MaxDelay-w.MinDelay+1), v.MinSleep), maxSleep)
 }
 
+func (w *Waiter) countRetry(v View) {
+	if w.retries++; w.retries == 1 {
+		w.retriedAt = v.Now
+	}
+}
+
+// backoff doubles with each retry, but grows no faster than time passes.
 func (w *Waiter) backoff(v View) time.Duration {
 	first := min(max(w.MinDelay, v.MinSleep), maxSleep)
-	return max(first, min(doubled(first, w.retries), maxBackoff))
+	return max(first, min(doubled(first, w.retries), 2*first+v.Now-w.retriedAt, maxBackoff))
 }
 
 // untilExpiry returns the time until the key expires at the queue's node or on a quorum.
