@@ -480,25 +480,31 @@ func TestWhoWaitsForSeveralNamesStaysInOneQueue(t *testing.T) {
 
 // Its run id decides where the waiters for a name queue.
 func TestWaitersAreFoundAfterAnotherNodeWasReplaced(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 3)
-		first, second, third := held(t, c), newLocker(t, c), newLocker(t, c, slowPoll)
-		got := wait(t.Context(), second, redlock.WithTTL(time.Hour))
-		time.Sleep(3 * time.Second)
-		last := wait(t.Context(), third)
-		time.Sleep(time.Second)
-		node, _ := queued(t, c)
-		k := requireGrant(t, got, release(t, first), soon)
-		for second.QueueNode(job) == node {
+	parallel(t)
+	// Run ids are random, and two tries in five move the queue. Each try has new nodes, because one
+	// run id can be so good that hardly any other beats it.
+	moved := false
+	for try := 0; try < 100 && !moved; try++ {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			first, second, third := held(t, c), newLocker(t, c), newLocker(t, c, slowPoll)
+			got := wait(t.Context(), second, redlock.WithTTL(time.Hour))
+			time.Sleep(10 * time.Second) // longer than the third will wait, so that no sweep wakes that one
+			last := wait(t.Context(), third)
+			time.Sleep(time.Second)
+			node, _ := queued(t, c)
+			k := requireGrant(t, got, release(t, first), soon)
 			for i := range 3 {
 				if i != node {
 					require.NoError(t, c.Node(i).Restart())
 					time.Sleep(2 * time.Second) // the clients connect again
 				}
 			}
-		}
-		release(t, requireGrant(t, last, release(t, k), soon))
-	})
+			moved = second.QueueNode(job) != node
+			release(t, requireGrant(t, last, release(t, k), soon))
+		})
+	}
+	require.True(t, moved, "the queue has never moved")
 }
 
 func TestALostSubscriptionLeavesNoPlaceInTheQueue(t *testing.T) {
