@@ -166,7 +166,7 @@ bench-go: check-go ## run the Go benchmarks of every module
 	@$(call each_module,bench-go,go test -run '^$$' -bench . -benchmem $(BENCHFLAGS) ./...)
 
 # The latest release, and the modules that programs import.
-RELEASED       := 2341c65da306b2240d9d0b98cf38fae5425f3d65
+RELEASED       := 338c76cc9000ccdc0abad5d6b185ff33a6b8957e
 PUBLIC_MODULES := . adapters/gocron adapters/goredis adapters/otel adapters/prometheus adapters/redsync
 
 .PHONY: api

@@ -81,7 +81,8 @@
 //     was never held or is gone from a majority, because others may have had it.
 //   - Extend never shortens the TTL of the keys. Until goes by the mutex's expiry.
 //   - Unlock deletes the lock even if its context has ended. It returns true if a majority replied
-//     and nothing shows that the lock was lost before.
+//     and nothing shows that the lock was lost before. Its *ErrTaken also matches
+//     [ErrLockAlreadyExpired] in errors.Is.
 //
 // # Names and values
 //

@@ -19,15 +19,20 @@ var ErrFailed = errors.New("redsync: failed to acquire lock")
 // new end had come before the nodes had answered.
 var ErrExtendFailed = errors.New("redsync: failed to extend lock")
 
-// ErrLockAlreadyExpired is returned by Unlock when the lock had ended before, on
-// the nodes, too.
+// ErrLockAlreadyExpired is returned by Unlock when the lock had ended before, on the nodes, too. If
+// others have the lock by now, Unlock returns an *[ErrTaken] that matches this error in [errors.Is].
 var ErrLockAlreadyExpired = errors.New("redsync: failed to unlock, lock was already expired")
 
 // ErrTaken is returned, as a pointer, when others hold the lock on so many nodes
 // that no quorum is left.
 type ErrTaken struct { //nolint:errname // the name that programs know
 	Nodes []int // by their position in New, from 0: those that have answered so
+
+	expired bool // Unlock has returned it
 }
+
+// Is reports whether target is [ErrLockAlreadyExpired], and the error is that of Unlock.
+func (err ErrTaken) Is(target error) bool { return err.expired && target == ErrLockAlreadyExpired }
 
 func (err ErrTaken) Error() string {
 	return fmt.Sprintf("lock already taken, locked nodes: %v", err.Nodes)
@@ -141,7 +146,7 @@ func votesIn(err error, nodes lists) (v votes) {
 // err returns the votes as redsync does, or nil if they explain nothing.
 func (v votes) err() error {
 	if v.held {
-		return &ErrTaken{v.refused} // by itself: programs assert the type
+		return &ErrTaken{Nodes: v.refused} // by itself: programs assert the type
 	}
 	var all []error
 	for _, i := range v.refused {

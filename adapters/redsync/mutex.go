@@ -80,9 +80,9 @@ func (m *Mutex) Unlock() (bool, error) { return m.UnlockContext(context.Backgrou
 // until then. ctx bounds only the waiting: the lock is deleted even if it has
 // ended.
 //
-// If no quorum had the lock any more, it returns *[ErrTaken] if others have it by now, and otherwise
-// [ErrLockAlreadyExpired], joined with *[ErrNodeTaken] and *[RedisError] for single nodes. What is left
-// of the lock is deleted all the same.
+// If no quorum had the lock any more, the error matches [ErrLockAlreadyExpired]. It is an *[ErrTaken]
+// if others have the lock by now, and otherwise joined with *[ErrNodeTaken] and *[RedisError] for single
+// nodes. What is left of the lock is deleted all the same.
 //
 // If too few nodes reply it retries for three seconds, and then returns their errors. The lock is
 // still deleted on nodes that come back within the expiry, and Unlock may be called again to find
@@ -186,7 +186,7 @@ func (m *Mutex) whyGone(ctx context.Context, value string, lost error) error {
 	v.held, v.failures = nodes.majorities(v.refused) > 0, votesIn(lost, nodes).failures
 	switch rest := v.err(); {
 	case v.held:
-		return rest
+		return &ErrTaken{Nodes: v.refused, expired: true} // not joined: programs assert the type
 	case rest != nil:
 		return errors.Join(ErrLockAlreadyExpired, rest)
 	}

@@ -60,6 +60,7 @@ func TestALockedMutexIsTakenForOthersAndForItself(t *testing.T) {
 		for _, contender := range []*redsync.Mutex{rs.NewMutex(job), m} {
 			err := contender.TryLock()
 			require.IsType(t, new(redsync.ErrTaken), err) //nolint:testifylint // by itself: programs assert the type
+			require.NotErrorIs(t, err, redsync.ErrLockAlreadyExpired)
 			require.Regexp(t, `^lock already taken, locked nodes: \[\d \d \d`, err.Error())
 		}
 		ok, err := m.Unlock() // still with the value that it holds
@@ -286,6 +287,16 @@ func TestExtendOfALockThatAMajorityLostIsTaken(t *testing.T) {
 	})
 }
 
+// requireExpiredAndTaken checks the error of Unlock for a lock that others have on some nodes.
+func requireExpiredAndTaken(t *testing.T, err error, nodes []int) {
+	t.Helper()
+	require.ErrorIs(t, err, redsync.ErrLockAlreadyExpired)
+	var taken *redsync.ErrTaken
+	require.ErrorAs(t, err, &taken)
+	require.Same(t, taken, err, "programs assert the type")
+	require.Equal(t, nodes, taken.Nodes)
+}
+
 func TestUnlockOfALockThatHasEndedSaysSo(t *testing.T) {
 	for name, end := range map[string]func(c *redlocktest.Cluster, m *redsync.Mutex){
 		"expired":  func(*redlocktest.Cluster, *redsync.Mutex) { time.Sleep(9 * time.Second) },
@@ -507,7 +518,7 @@ func TestTheValueIsEnoughToUnlockWhatIsLeftOfALock(t *testing.T) {
 		},
 		"stolen": {
 			before: func(n *redlocktest.Node) { n.Set(job, "another's", time.Hour) },
-			want:   func(t *testing.T, err error) { require.Equal(t, &redsync.ErrTaken{Nodes: []int{0, 1, 2}}, err) },
+			want:   func(t *testing.T, err error) { requireExpiredAndTaken(t, err, []int{0, 1, 2}) },
 			left:   map[string]int{"another's": 3},
 		},
 		"down": {

@@ -20,7 +20,7 @@ type version struct {
 	queues  bool // whether its waiters queue on the nodes
 	sharing bool // whether it has readers, queues for permits, the failover guard and Redis Cluster
 	jobs    bool // whether it has DoOnce, and the failover guard on a cluster
-	moves   bool // whether it has WithPrevious
+	moves   bool // whether it has WithPrevious, and stores the guard's term
 }
 
 // versions are those that the current code must share nodes with. Each release adds one.
@@ -29,6 +29,7 @@ var versions = []version{
 	{commit: "866e4ad4b258f7e880a7f66dd54a448ed8c325a7", queues: true},
 	{commit: "0fb7863b93df210362528f33a9ed8ff8738a4232", queues: true, sharing: true},
 	{commit: "2341c65da306b2240d9d0b98cf38fae5425f3d65", queues: true, sharing: true, jobs: true},
+	{commit: "338c76cc9000ccdc0abad5d6b185ff33a6b8957e", queues: true, sharing: true, jobs: true, moves: true},
 }
 
 func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
@@ -38,7 +39,6 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 		unavailable(t, "real nodes need redis-server or Docker")
 	}
 	latest := versions[len(versions)-1]
-	latest.moves = true
 	current, c, destination := buildPeer(t, repository, latest), nodes.Start(t, 3), nodes.Start(t, 1)
 	var quorum []server
 	for _, node := range c.Nodes() {
@@ -50,7 +50,9 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 			earlier := buildPeer(t, checkout(t, v.commit), v)
 			upgrade := rollout{addrs: c.Addrs(), servers: quorum, from: earlier, to: current}
 			t.Run("readers and an earlier writer exclude each other", upgrade.testReaders)
-			t.Run("a mover and the earlier version exclude each other", func(t *testing.T) { upgrade.testMove(t, v, destination.Addrs()) })
+			if !v.moves {
+				t.Run("a mover and the earlier version exclude each other", func(t *testing.T) { upgrade.testMove(t, v, destination.Addrs()) })
+			}
 			if v.queues {
 				t.Run("readers and an earlier writer wake each other", upgrade.testReadersWaiting)
 			}
@@ -68,13 +70,17 @@ func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
 				if v.jobs {
 					t.Run("a job runs once", r.testJob)
 				}
+				if v.moves {
+					t.Run("a mover and the other version exclude each other", func(t *testing.T) { r.testMove(t, v, destination.Addrs()) })
+					t.Run("movers of both versions exclude each other", func(t *testing.T) { r.testMovers(t, destination.Addrs()) })
+				}
 			})
 			if v.sharing {
 				t.Run("cluster", upgrade.testCluster)
-				t.Run("guards behind Sentinels", upgrade.testGuardedGroup)
+				t.Run("guards behind Sentinels", func(t *testing.T) { upgrade.testGuardedGroup(t, v) })
 			}
 			if v.jobs {
-				t.Run("guards on a cluster", upgrade.testGuardedCluster)
+				t.Run("guards on a cluster", func(t *testing.T) { upgrade.testGuardedCluster(t, v) })
 			}
 		})
 	}
@@ -163,11 +169,17 @@ func (r rollout) testExclusion(t *testing.T) {
 	contender.must("try", t.Name())
 }
 
-// testMove lets the current version move away from the nodes of the earlier version v.
+// startMover starts a program that moves from the nodes of the rollout to others.
+func (r rollout) startMover(t *testing.T, program string, destination []string, owner string) *peer {
+	t.Helper()
+	return startPeer(t, program, destination, "PREVIOUS_NODES="+strings.Join(r.addrs, ","), "MOVER="+owner)
+}
+
+// testMove lets the program to move away from the nodes of the program from. v is the earlier of the two.
 func (r rollout) testMove(t *testing.T, v version, destination []string) {
 	const owner = "the-mover"
 	old := startPeer(t, r.from, r.addrs)
-	mover := startPeer(t, r.to, destination, "PREVIOUS_NODES="+strings.Join(r.addrs, ","), "MOVER="+owner)
+	mover := r.startMover(t, r.to, destination, owner)
 	token := mover.must("try", t.Name()).Token
 	r.awaitKey(t, len(r.addrs))
 	if refusal := old.refused("try", t.Name()); v.queues { // The errors of the first version name no holder.
@@ -178,6 +190,19 @@ func (r rollout) testMove(t *testing.T, v version, destination []string) {
 	// The mover must not release a lock that another has resumed, so this takes another name.
 	old.must("try", t.Name()+"/other")
 	mover.refused("try", t.Name()+"/other")
+}
+
+// testMovers upgrades a process in the middle of a move, and then finishes the move.
+func (r rollout) testMovers(t *testing.T, destination []string) {
+	holder, mover := r.startMover(t, r.from, destination, "holder"), r.startMover(t, r.to, destination, "mover")
+	token := holder.must("try", t.Name()).Token
+	r.awaitKey(t, len(r.addrs))
+	mover.refused("try", t.Name())
+	startPeer(t, r.to, destination).refused("try", t.Name())
+	require.Equal(t, "holder", mover.must("resume", t.Name(), token).Owner)
+
+	require.True(t, holder.must("once", t.Name()+"/job").Ran)
+	require.False(t, mover.must("once", t.Name()+"/job").Ran)
 }
 
 func (r rollout) testJob(t *testing.T) {

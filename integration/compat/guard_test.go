@@ -86,28 +86,30 @@ func (r rollout) testGuard(t *testing.T) {
 }
 
 // testGuardedGroup uses a group that has had a failover.
-func (r rollout) testGuardedGroup(t *testing.T) {
+func (r rollout) testGuardedGroup(t *testing.T, v version) {
 	lab := servers.For(t)
 	master, err := lab.Server()
 	require.NoError(t, err)
 	sentinel, err := lab.Sentinel("locks", master.Addr(), 1, "sentinel config-epoch locks 3")
 	require.NoError(t, err)
-	r.testUpgradeOfTheGuard(guardedNode{t: t, addr: "redis+sentinel://" + sentinel.Addr() + "/locks", master: master, prefix: "lock:"})
+	r.testUpgradeOfTheGuard(v, guardedNode{t: t, addr: "redis+sentinel://" + sentinel.Addr() + "/locks", master: master, prefix: "lock:"})
 }
 
-func (r rollout) testGuardedCluster(t *testing.T) {
+func (r rollout) testGuardedCluster(t *testing.T, v version) {
 	c, err := servers.For(t).Cluster(1, 0)
 	require.NoError(t, err)
 	addr := "redis+cluster://" + strings.Join(c.Addrs(), ",")
-	r.testUpgradeOfTheGuard(guardedNode{t: t, addr: addr, master: c.Shards[0].Master, prefix: slots.Tag(0) + ":"})
+	r.testUpgradeOfTheGuard(v, guardedNode{t: t, addr: addr, master: c.Shards[0].Master, prefix: slots.Tag(0) + ":"})
 }
 
-// testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen. The
-// earlier version has stored no term, so the first upgraded process begins one pause.
-func (r rollout) testUpgradeOfTheGuard(n guardedNode) {
+// testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen. If the
+// earlier version v has stored no term, the first upgraded process begins one pause.
+func (r rollout) testUpgradeOfTheGuard(v version, n guardedNode) {
 	n.requirePause(r.from, "try", pause)
-	n.backdate(2 * pause)
-	n.start(r.from).must("try", "before")
-	n.requirePause(r.to, "try", pause)
+	if !v.moves {
+		n.backdate(2 * pause)
+		n.start(r.from).must("try", "before")
+		n.requirePause(r.to, "try", pause)
+	}
 	n.requireSharedPause(r.from, r.to)
 }
