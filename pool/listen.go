@@ -66,7 +66,8 @@ func (p *Pool) receive(subscribed func(string, error), received func(string)) er
 	p.mu.Lock()
 	p.endSubscription = cancel
 	p.mu.Unlock()
-	l, err := p.connectWithRetries(ctx, p.dialer.dialLink, nil, func(err error) { subscribed("", err) })
+	dial := func(ctx context.Context) (*link, error) { return p.dialer.dialLink(ctx) }
+	l, err := p.connectWithRetries(ctx, dial, nil, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 			f.dials, f.cancelDials = context.WithCancel(p.ctx)
 		}
 		ctx := f.dials
-		p.wg.Go(func() { p.openSecond(ctx, l, a) })
+		p.wg.Go(func() { p.openSecond(ctx, l, a.Dial) })
 	}
 	if a.Has(follow.Test) {
 		p.wg.Go(func() { p.handleAndResume(l, follow.Event{Kind: follow.Tested, Err: p.testNewConnection(p.ctx)}) })
@@ -199,10 +199,10 @@ func (p *Pool) askWhetherMoved(ctx context.Context, l *link) follow.Event {
 }
 
 // openSecond opens a second connection beside l, and lets it take over if the policy says so.
-func (p *Pool) openSecond(ctx context.Context, l *link, dial follow.Action) {
-	e := follow.Event{Kind: follow.Checked, Dial: dial.Dial}
+func (p *Pool) openSecond(ctx context.Context, l *link, dial follow.Dialling) {
+	e := follow.Event{Kind: follow.Checked, Dial: dial}
 	var next *link
-	next, e.Finding, e.Err = p.compare(ctx, l, dial.OnlyChecks)
+	next, e.Finding, e.Err = p.compare(ctx, l)
 
 	p.mu.Lock()
 	if e.Finding == follow.SameServer {
@@ -223,33 +223,22 @@ func (p *Pool) openSecond(ctx context.Context, l *link, dial follow.Action) {
 	}
 }
 
-// compare opens a new link and says where it leads. With onlyCompares, the link loads no scripts
-// unless it leads to another master, and so may take over.
-func (p *Pool) compare(ctx context.Context, l *link, onlyCompares bool) (*link, follow.Finding, error) {
+// compare opens a new link and says where it leads.
+func (p *Pool) compare(ctx context.Context, l *link) (*link, follow.Finding, error) {
 	ctx, done := p.dialer.limitAttempt(ctx)
 	defer done()
-	var beside *link
-	if onlyCompares {
-		beside = l
-	}
-	next, err := p.open(ctx, beside)
-	switch {
+	switch next, err := p.open(ctx, l); {
 	case err != nil:
 		return nil, follow.Unreachable, err
 	case next.sameServer(l):
 		return next, follow.SameServer, nil
 	case next.replica.Load():
 		return next, follow.OtherReplica, errToReplica
-	}
-	if onlyCompares {
-		if err := p.dialer.loadScripts(ctx, next); err != nil {
-			return next, follow.Unreachable, err
-		}
-	}
-	if next.identity.Server == l.identity.Server {
+	case next.identity.Server == l.identity.Server:
 		return next, follow.Unidentified, nil
+	default:
+		return next, follow.OtherMaster, nil
 	}
-	return next, follow.OtherMaster, nil
 }
 
 // testNewConnection returns an error unless the node replies on a new connection.

@@ -2,8 +2,6 @@ package pool
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -71,37 +69,13 @@ func (d *dialer) neededScripts() []*scripts.Script {
 	return slices.DeleteFunc(slices.Clone(scripts.All()), func(s *scripts.Script) bool { return !s.Needed(d.config.FailoverGuard > 0) })
 }
 
-// loadScripts loads the scripts on a link that has had its handshake without them.
-func (d *dialer) loadScripts(ctx context.Context, l *link) error {
-	if l.scripts = (loadedScripts{}); errors.Is(l.identity.Err, errKeyless) {
-		return nil
-	}
-	stop, needed := context.AfterFunc(ctx, l.cut), d.neededScripts()
-	queued := l.sendScripts(needed, "")
-	d.queueStamped(l, needed)
-	err := l.flushHandshake(queued)
-	if err == nil {
-		err = l.receiveHashes(&l.scripts.plain, needed)
-	}
-	if err == nil {
-		err = l.awaitStamped()
-	}
-	if !stop() {
-		err = cmp.Or(err, ctx.Err())
-	}
-	if err != nil {
-		return d.withEndpoint(l.endpoint, d.dialError(ctx, err))
-	}
-	return nil
-}
-
 // queueStamped queues the commands that load the stamped copies of some scripts, if the link needs them.
 // They share the round trip of the next command; [link.awaitStamped] reads their replies.
-func (d *dialer) queueStamped(l *link, load []*scripts.Script) {
-	load = slices.DeleteFunc(slices.Clone(load), func(s *scripts.Script) bool { return !s.CanSetKeys() })
-	if d.config.RestartGuard == 0 || l.identity.Server == 0 || len(load) == 0 {
+func (d *dialer) queueStamped(l *link) {
+	if d.config.RestartGuard == 0 || l.identity.Server == 0 {
 		return
 	}
+	load := slices.DeleteFunc(d.neededScripts(), func(s *scripts.Script) bool { return !s.CanSetKeys() })
 	l.scripts.stamp = fmt.Sprintf("-- server %x\n", l.identity.Server)
 	// If the server has restarted since the handshake, no NOSCRIPT will show that. So the identity is read again.
 	queued := cmp.Or(l.sendScripts(load, l.scripts.stamp), l.conn.Send("INFO", "server"))

@@ -62,7 +62,7 @@ func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.
 		c.first = p.dials
 	}
 	c.phase, c.latest, c.slowAt = dialling, Dialling{p.dials, v.Now}, v.Now+ConnectTimeouts*p.Timeout
-	a.Do, a.Dial, a.OnlyChecks = a.Do|Dial, c.latest, c.takeover == ifDifferent
+	a.Do, a.Dial = a.Do|Dial, c.latest
 }
 
 // Checking reports whether a check is under way.

@@ -126,10 +126,8 @@ const (
 
 // An Action is the output of a [Policy].
 type Action struct {
-	Do Steps
-	// Of the step Dial: which it is, and whether its connection is used only if it leads to another server.
-	Dial       Dialling
-	OnlyChecks bool
+	Do   Steps
+	Dial Dialling // of the step Dial
 }
 
 // Has reports whether the action includes a step.

@@ -60,9 +60,7 @@ func (s *scenario) handle(e follow.Event) (done []string) {
 		}
 	}
 	if a.Has(follow.Dial) {
-		if s.dials = append(s.dials, a.Dial); !a.OnlyChecks {
-			done = append(done, "to-replace")
-		}
+		s.dials = append(s.dials, a.Dial)
 	}
 	return done
 }

@@ -1,0 +1,42 @@
+package pool
+
+import (
+	"crypto/tls"
+	"sync/atomic"
+)
+
+// tlsSessions lets the connections of one pool resume TLS sessions. That spares the server a signature
+// for each proof of the failover guard.
+type tlsSessions struct {
+	stored    tls.ClientSessionCache
+	abandoned atomic.Bool
+}
+
+// newTLSSessions returns nil if the configuration decides by itself. VerifyPeerCertificate is not called
+// for a resumed session, so a program that has set it gets full handshakes.
+func newTLSSessions(c *tls.Config) *tlsSessions {
+	if c == nil || c.ClientSessionCache != nil || c.SessionTicketsDisabled || c.VerifyPeerCertificate != nil {
+		return nil
+	}
+	const serverNames = 4 // Sentinels can lead a pool to several.
+	return &tlsSessions{stored: tls.NewLRUClientSessionCache(serverNames)}
+}
+
+// cache returns the cache for a new connection, or nil. s may be nil.
+func (s *tlsSessions) cache() tls.ClientSessionCache {
+	if s == nil || s.abandoned.Load() {
+		return nil
+	}
+	return s.stored
+}
+
+// abandonAfter stops resuming sessions if that may have caused err, and reports whether it did. A
+// Redis with "tls-session-caching no" that asks for client certificates still issues tickets, and
+// then aborts each handshake that offers one.
+func (s *tlsSessions) abandonAfter(err error) bool {
+	if remoteAlert(err) == nil || Permanent(err) {
+		return false
+	}
+	s.abandoned.Store(true)
+	return true
+}
