@@ -44,14 +44,16 @@ func deploySingle(lab *servers.Lab) (deployment, error) {
 	return deployment{address: s.Addr(), masters: []string{s.Addr()}}, nil
 }
 
+// sentinelsMaster is the name under which the Sentinels know their master.
+const sentinelsMaster = "locks"
+
 func deploySentinels(lab *servers.Lab) (deployment, error) {
-	const name = "locks"
-	g, err := lab.Group(name, 0, 3, "loglevel warning")
+	g, err := lab.Group(sentinelsMaster, 0, 3, "loglevel warning")
 	if err != nil {
 		return deployment{}, err
 	}
 	sentinels := servers.Addrs(g.Sentinels)
-	address := "redis+sentinel://" + strings.Join(sentinels, ",") + "/" + name
+	address := "redis+sentinel://" + strings.Join(sentinels, ",") + "/" + sentinelsMaster
 	return deployment{address: address, masters: []string{g.Master.Addr()}, sentinels: sentinels}, nil
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/go-redsync/redsync/v4"
-	redsyncgoredis "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/redquorum/go-redlock/internal/info"
@@ -44,7 +42,7 @@ func openedGoRedisSharded(masters []string, goroutines int) opener {
 		c := goredis.NewClusterClient(&goredis.ClusterOptions{
 			Addrs: masters, PoolSize: goroutines, DialTimeout: nodeTimeout, ReadTimeout: nodeTimeout, WriteTimeout: nodeTimeout,
 		})
-		return &theirs{Redsync: redsync.New(redsyncgoredis.NewPool(c)), closers: []func() error{c.Close}}, nil
+		return redsyncOn(c), nil
 	}
 }
 

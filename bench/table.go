@@ -27,6 +27,7 @@ var studies = []struct {
 	{"contention-5", "many clients, one lock, five nodes", contestsOnFive},
 	{"durable", "nodes that sync every write, and etcd", durable},
 	{"holder-cost", "what a process that holds a lock costs the servers", holdingCosts},
+	{"fleet", "what many guarded processes cost the servers", fleetCosts},
 	{"held", "many renewed locks", manyHeld},
 }
 
