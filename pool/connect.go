@@ -20,12 +20,15 @@ const (
 	maxPause = 500 * time.Millisecond
 )
 
-// run keeps the node connected until the pool is closed. It also reads the replies, so the
+// run keeps the node connected until the pool is closed or goes idle. It also reads the replies, so the
 // results of one connection are delivered before the next one opens.
 func (p *Pool) run() {
 	for next := minPause; p.ctx.Err() == nil; {
 		l, err := p.nextLink()
 		if p.connected(l, err) {
+			if p.goIdle(l) {
+				return
+			}
 			p.read(l)
 			if p.config.Clock.Elapsed()-l.since >= follow.Settled {
 				next = minPause // it worked for a while
@@ -81,6 +84,12 @@ func (p *Pool) connectWithRetries(ctx context.Context, open func(context.Context
 	}
 }
 
+// dialWithRetries is connectWithRetries for a link that needs no handshake.
+func (p *Pool) dialWithRetries(ctx context.Context, failed func(error)) (*link, error) {
+	dial := func(ctx context.Context) (*link, error) { return p.dialer.dialLink(ctx) }
+	return p.connectWithRetries(ctx, dial, nil, failed)
+}
+
 // open has the dialer open a link, and reports a pause of the failover guard that it has found.
 func (p *Pool) open(ctx context.Context, beside *link) (*link, error) {
 	l, pause, err := p.dialer.open(ctx, beside, p.Stat().Identity)
@@ -118,6 +127,7 @@ func (p *Pool) connected(l *link, err error) bool {
 		}
 	}
 	l.since = p.config.Clock.Elapsed()
+	l.reopened = p.state == Connecting && p.connects > 1 && l.identity.Server == p.identity.Server
 	p.setHealthLocked(nil)
 	replaced := !l.seamless && p.connects > 1 && (l.identity.Server == 0 || l.identity.Server != p.identity.Server)
 	p.identifyLocked(l)
@@ -129,6 +139,24 @@ func (p *Pool) connected(l *link, err error) bool {
 		tell()
 	}
 	return true
+}
+
+// goIdle gives a new link back if nobody has used the pool for long, and reports whether it did. Its
+// server has probably ended the last one because it limits idle connections. The pool had to connect
+// once more to tell that from a restart, which the guards should notice early.
+func (p *Pool) goIdle(l *link) bool {
+	p.mu.Lock()
+	unused := l.since-p.calledAt >= follow.LongIdle && p.waiting.len()+p.flight.len() == 0
+	idle := p.link == l && l.reopened && unused && !p.follower.Quarantines()
+	if idle {
+		p.link, p.state = nil, Idle
+		p.follower.stop()
+	}
+	p.mu.Unlock()
+	if idle {
+		l.cut()
+	}
+	return idle
 }
 
 // jittered returns between half of d and d, so that many clients do not act at once.

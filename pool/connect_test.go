@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http/httptrace"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,8 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/pool"
@@ -150,4 +153,35 @@ func TestAProcessThatLacksCPUDoesNotBlameTheNode(t *testing.T) {
 	require.True(t, mostly(func() bool {
 		return strings.Contains(hanging.call(t, renew()).Err.Error(), "this process is short of CPU")
 	}))
+}
+
+func TestAnUnusedPoolGivesItsConnectionBackWhenTheServerEndsIt(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		runID func(n int) string
+		guard time.Duration
+		open  int
+	}{
+		"the same server":            {func(int) string { return "one" }, time.Second, 0},
+		"a restart is noticed early": {strconv.Itoa, time.Second, 1},
+		"no run id":                  {func(int) string { return "" }, 0, 0},
+		"no run id, so a late connection would pause": {func(int) string { return "" }, time.Second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := serve(t, &fake{info: func(n int) string {
+					time.Sleep(time.Duration(n-1) * 3 * timeout / 4) // The third connection outlasts the node timeout.
+					return info(test.runID(n), 1_000_000)
+				}})
+				r := f.rig(t, withRestartGuard(test.guard))
+				r.mustCall(t, renew())
+				time.Sleep(follow.LongIdle)
+				require.NoError(t, f.conn().Close())
+				time.Sleep(time.Hour)
+				assert.Equal(t, test.open, f.nowOpen())
+				assert.EqualValues(t, 2, f.dials.Load())
+				r.mustCall(t, renew())
+			})
+		})
+	}
 }

@@ -49,13 +49,16 @@ func (e unverifiedError) Unwrap() []error { return []error{e.cause, ErrTimeout} 
 var errNoGuard = errors.New("the failover guard cannot work")
 
 func (s *settings) guard() scripts.Guard {
-	pause := s.config.FailoverGuard + follow.ProofLasts + addressLag
+	// An old master can grant and renew for so long after a client has reached the new one.
+	const overlap = addressLag + follow.ProofLasts
 	// An old master misses the renewals on the new one. It must keep the key for as long as a rival can
 	// have a proof of it; see verifyLateGrantLocked. The timeout is for rivals of earlier releases,
 	// which accept a grant for that much longer.
-	linger := addressLag + follow.ProofLasts + s.config.Timeout
-	// The server's clock may be faster than that of a lock's holder.
-	return scripts.Guard{KeyPrefix: s.config.KeyPrefix, Pause: pause + pause/4, Linger: linger + linger/4}
+	linger := overlap + s.config.Timeout
+	// The server's clock may be faster than a client's, so both times get an allowance. The guard itself needs
+	// none, because each holder has taken one off its TTL. The overlap gets a third rather than a quarter,
+	// because fencing numbers restart from the clock in whole seconds.
+	return scripts.Guard{KeyPrefix: s.config.KeyPrefix, Pause: s.config.FailoverGuard + overlap + overlap/3, Linger: linger + linger/4}
 }
 
 // inTerm adds to a call the term in which Sentinels or cluster members have named the server of l.
@@ -166,14 +169,15 @@ func (g lateGrant) Deliver(node int, verification Result) {
 // identifyLocked stores the identity of the node, and puts it in quarantine if it may have lost locks.
 func (p *Pool) identifyLocked(l *link) {
 	last, id := p.identity, l.identity // under the guard, a node without an identity is not used
-	p.identity = id
+	unheard := l.since - p.heardAt
+	p.identity, p.heardAt = id, l.since
 	if p.config.RestartGuard == 0 || id.RunID == last.RunID && id.Server != 0 {
 		return // the same server process has forgotten nothing
 	}
 	// The uptime is the difference of two times in whole seconds, so the real one may be almost a second less.
 	up := max(0, id.Uptime-time.Second)
-	if p.connects > 1 || l.seamless {
-		up = 0 // another server may have granted locks under this address until now
+	if (p.connects > 1 || l.seamless) && up > unheard {
+		up = 0 // It ran beside its predecessor, which may have granted locks under this address until now.
 	}
 	quarantine := p.config.RestartGuard + p.config.RestartGuard/4 // our clock may be faster than that of a lock's holder
 	if end := l.since - up + quarantine; up < quarantine && end > p.quarantineEnd {

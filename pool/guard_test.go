@@ -3,6 +3,7 @@ package pool_test
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -340,4 +341,119 @@ func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARestartThatIsNoticedLateCountsFromTheServersStart(t *testing.T) {
+	const guard = 10 * time.Second
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node, r := embedded(t, withRestartGuard(guard))
+		r.mustCall(t, release("key"))
+		time.Sleep(time.Minute)
+		node.DropConnections() // The pool goes idle.
+		time.Sleep(time.Minute)
+		require.NoError(t, node.RestartEmpty())
+
+		time.Sleep(quarantine(guard) - time.Millisecond)
+		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
+		time.Sleep(2 * time.Second) // An uptime is in whole seconds.
+		r.mustCall(t, acquire("key", "token"))
+	})
+}
+
+// heardConn notes what the server gets with each read.
+type heardConn struct {
+	net.Conn
+	heard *[]string
+}
+
+func (c heardConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		*c.heard = append(*c.heard, strings.Join(regexp.MustCompile(`(?m)^\w+`).FindAllString(string(p[:n]), -1), " "))
+	}
+	return n, err
+}
+
+func TestASecondConnectionToTheSameServerTakesOneRoundTrip(t *testing.T) {
+	t.Parallel()
+	for name, shown := range map[string]string{
+		"by its run id":         info("one", 1_000_000),
+		"by its replication id": bulk("uptime_in_seconds:1\r\nrole:master\r\nmaster_replid:replid\r\n"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var heard *[]string // on the newest connection
+				f, _ := guardable(t, func(int) string { return shown })
+				f.wrap = func(conn net.Conn) net.Conn {
+					heard = new([]string)
+					return heardConn{conn, heard}
+				}
+				r := newRig(t, "redis://app:secret@fake/3", withDialer(f.dial), withFailoverGuard)
+				r.mustCall(t, renew())
+				const greeting = "AUTH app secret SELECT 3 INFO server INFO replication"
+
+				time.Sleep(2 * follow.ProofLasts)
+				r.mustCall(t, renew())
+				quiet()
+				require.Equal(t, []string{greeting}, *heard, "a proof")
+
+				time.Sleep(follow.LongIdle)
+				r.mustCall(t, renew())
+				quiet()
+				require.Len(t, *heard, 2, "it replaces the idle connection")
+				require.Equal(t, greeting, (*heard)[0])
+				require.True(t, strings.HasPrefix((*heard)[1], "EVALSHA"))
+			})
+		})
+	}
+}
+
+// Where run ids are hidden, the replication id tells servers apart. But a replica shows that of its master.
+func TestAReplicaIsNoProofOfItsMaster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := guardable(t, func(n int) string {
+			return bulk("uptime_in_seconds:1\r\nmaster_replid:replid\r\nrole:" + []string{"master", "slave"}[min(n-1, 1)] + "\r\n")
+		})
+		onMaster := f.handle
+		f.handle = func(n int, conn net.Conn, args []string) string {
+			if n > 1 {
+				return readOnly
+			}
+			return onMaster(n, conn, args)
+		}
+		r := f.rig(t, withFailoverGuard)
+		r.mustCall(t, renew())
+		time.Sleep(2 * follow.ProofLasts)
+		require.ErrorContains(t, r.call(t, renew()).Err, "leads to a replica")
+	})
+}
+
+func TestACallWaitsForAProofThatIsAsSlowAsUsual(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var connect atomic.Int64
+		f, _ := guardable(t, nil)
+		f.opened = func(int, net.Conn) bool { time.Sleep(time.Duration(connect.Load())); return true }
+		r := f.rig(t, withFailoverGuard)
+		r.mustCall(t, renew())
+		afterAPause := func(connectTime time.Duration) (took time.Duration, err error) {
+			connect.Store(int64(connectTime))
+			time.Sleep(5 * time.Second)
+			began := time.Now()
+			err = r.call(t, renew()).Err
+			return time.Since(began), err
+		}
+
+		took, err := afterAPause(3 * timeout)
+		require.ErrorIs(t, err, pool.ErrTimeout)
+		require.Equal(t, timeout, took, "this node is usually quick")
+		_, err = afterAPause(3 * timeout)
+		require.NoError(t, err)
+		took, err = afterAPause(6 * timeout)
+		require.ErrorIs(t, err, pool.ErrTimeout)
+		require.Equal(t, follow.ConnectTimeouts*timeout, took)
+		time.Sleep(time.Second) // for the last connection
+	})
 }

@@ -218,3 +218,28 @@ func TestWithoutARunIDEachNewConnectionCountsAsARestart(t *testing.T) {
 		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
 	})
 }
+
+// A server that may be a writable replica gets scripts that check its role, and so their source.
+func TestOnlyRepeatedHangUpsMeanThatAProxyRefusesCONFIG(t *testing.T) {
+	t.Parallel()
+	for hangUps, want := range map[int]string{0: "EVAL", 3: "EVAL", 100: "EVALSHA"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := serve(t, &fake{
+				info: func(int) string { return bulk("run_id:one\r\nuptime_in_seconds:1\r\nconfig_file:\r\nrole:master\r\n") },
+				handle: func(n int, conn net.Conn, args []string) string {
+					if args[0] != "CONFIG" {
+						return "+" + args[0] + "\r\n"
+					}
+					if n <= hangUps {
+						_ = conn.Close()
+					}
+					return "*2\r\n" + bulk("replica-read-only") + bulk("no")
+				},
+			})
+			r := f.rig(t)
+			r.call(t, renew())
+			time.Sleep(time.Second)
+			assert.Equal(t, want, r.mustCall(t, acquire("key", "token")), "%d hang-ups", hangUps)
+		})
+	}
+}

@@ -10,7 +10,7 @@ type State uint8
 
 // A pool begins as Idle and ends as Closed; in between its state follows the connection.
 const (
-	Idle       State = iota // never used
+	Idle       State = iota // has no connection, and opens one with the next call
 	Connecting              // calls wait for the connection
 	Up                      // calls are sent
 	Suspect                 // does not reply, or not in time: acquisitions fail at once

@@ -217,13 +217,12 @@ func TestAConnectionThatIsClosedForBeingIdleDoesNotMakeTheNodeSuspect(t *testing
 		}})
 		r := f.rig(t)
 		r.mustCall(t, acquire("key", "token"))
-		for range 5000 {
+		for range 3500 {
 			time.Sleep(3 * time.Millisecond)
 			quiet()
 			require.Equal(t, pool.Up, r.Stat().State)
 		}
-		assert.GreaterOrEqual(t, r.Stat().Connects, 5)
-		time.Sleep(time.Millisecond) // not in the moment of the next closing
+		assert.Equal(t, 4, r.Stat().Connects)
 		r.mustCall(t, acquire("key", "token"))
 	})
 }

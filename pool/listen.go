@@ -21,26 +21,34 @@ const (
 	stableSubscription = 500 * time.Millisecond
 )
 
-// Listen subscribes to the channel on which the node's scripts call this process, over a connection of its own, until
-// the pool is closed. It does not wait for the node, and can be called once.
+// Listen is [Pool.ListenUntil] for as long as the pool is open.
+func (p *Pool) Listen(subscribed func(process string, err error), received func(message string)) {
+	p.ListenUntil(p.ctx, subscribed, received)
+}
+
+// ListenUntil subscribes to the channel on which the node's scripts call this process, over a connection of its own, until
+// ctx ends or the pool is closed. It does not wait for the node. It may be called again after ctx has ended.
 //
 // After each subscription it calls subscribed with the process's name at the node, and messages arrive from then on.
 // The name is new each time, so that nobody calls waiters of an earlier subscription. Messages in between are lost.
 // When a subscription fails or ends, it calls subscribed with the error. It calls received for each message. Pub/sub
 // loses messages and anybody may publish, so a message is a hint. Neither function may block.
-func (p *Pool) Listen(subscribed func(process string, err error), received func(message string)) {
+func (p *Pool) ListenUntil(ctx context.Context, subscribed func(process string, err error), received func(message string)) {
 	if p.occupy() {
-		go p.subscribe(subscribed, received)
+		go p.subscribe(ctx, subscribed, received)
 	}
 }
 
-// subscribe keeps the subscription until the pool is closed.
-func (p *Pool) subscribe(subscribed func(string, error), received func(string)) {
+// subscribe keeps the subscription until ctx ends or the pool is closed.
+func (p *Pool) subscribe(ctx context.Context, subscribed func(string, error), received func(string)) {
 	defer p.wg.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it as well
 	logged := false
-	for pause := minPause; p.ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := p.config.Clock.Elapsed()
-		err := p.dialer.dialError(p.ctx, p.receive(subscribed, received))
+		err := p.dialer.dialError(ctx, p.receive(ctx, subscribed, received))
 		subscribed("", err)
 		if p.config.Clock.Elapsed()-began > stableSubscription {
 			pause = minPause // it worked for a while
@@ -52,22 +60,23 @@ func (p *Pool) subscribe(subscribed func(string, error), received func(string)) 
 			}
 			logged = true
 		}
-		sleep(p.ctx, jittered(pause))
+		sleep(ctx, jittered(pause))
 	}
 }
 
 // receive passes on messages until the connection breaks.
-func (p *Pool) receive(subscribed func(string, error), received func(string)) error {
+func (p *Pool) receive(ctx context.Context, subscribed func(string, error), received func(string)) error {
 	if errors.Is(p.Stat().Identity.Err, errKeyless) {
 		return errKeyless
 	}
-	ctx, cancel := context.WithCancel(p.ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p.mu.Lock()
-	p.endSubscription = cancel
+	if ctx.Err() == nil { // Otherwise a later subscription may have begun.
+		p.endSubscription = cancel
+	}
 	p.mu.Unlock()
-	dial := func(ctx context.Context) (*link, error) { return p.dialer.dialLink(ctx) }
-	l, err := p.connectWithRetries(ctx, dial, nil, func(err error) { subscribed("", err) })
+	l, err := p.dialWithRetries(ctx, func(err error) { subscribed("", err) })
 	if err != nil {
 		return err
 	}

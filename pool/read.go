@@ -48,6 +48,7 @@ func (p *Pool) replied(l *link, result Result) bool {
 		return false
 	}
 	l.replies++
+	p.heardAt = c.sent
 	p.timeReplyLocked(l, &c)
 	retried := false
 	if result.Err != nil {
@@ -136,9 +137,9 @@ func (p *Pool) transientLocked(l *link, kind refusal.Kind, err error) error {
 // that were started later and are not in flight yet.
 func (p *Pool) requeueLocked(c Call) {
 	now := p.config.Clock.Elapsed()
-	c.resent, c.late, c.deadline = true, false, now+p.config.Timeout
+	c.resent, c.late, c.deadline = true, false, now+p.config.Timeout+p.setupTimeLocked(&c)
 	if p.due == 0 { // the timer may have been for nobody but this call, which was late
-		p.armLocked(now, c.deadline)
+		p.armLocked(now, now+p.config.Timeout)
 	}
 	p.waiting[resends].push(c)
 }

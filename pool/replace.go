@@ -243,7 +243,7 @@ func (p *Pool) compare(ctx context.Context, l *link) (*link, follow.Finding, err
 
 // testNewConnection returns an error unless the node replies on a new connection.
 func (p *Pool) testNewConnection(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, (connectTimeouts+1)*p.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, max(follow.MaxSilence, (connectTimeouts+1)*p.config.Timeout))
 	defer cancel()
 	var key string // that of the oldest call, so that a proxy asks the server that is silent
 	p.mu.Lock()
@@ -251,7 +251,7 @@ func (p *Pool) testNewConnection(ctx context.Context) error {
 		key = flight[0].Script.Key
 	}
 	p.mu.Unlock()
-	l, err := p.dialer.dialLink(ctx)
+	l, err := p.dialWithRetries(ctx, func(error) {})
 	if err != nil {
 		return err
 	}
@@ -281,7 +281,7 @@ func (p *Pool) handOverLocked(ctx context.Context, l, next *link) bool {
 		return false
 	}
 	next.seamless = p.flight.len() == 0 && next.sameServer(l)
-	p.successor = next
+	p.successor, next.resumed = next, p.config.Clock.Elapsed()
 	p.abandonLocked(errReplaced)
 	return true
 }

@@ -101,7 +101,7 @@ func TestAServerThatIsBeingLeftGetsNoAcquisition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMovable(t, func(server string) string {
-			time.Sleep(timeout / 3) // asked twice, this outlasts the pause for a second connection
+			time.Sleep(timeout / 4) // asked three times, this outlasts the pause for a second connection
 			return infoOfMaster(server)
 		})
 		r := m.rig(t, withMoved(func(context.Context) bool { return m.moved.Load() }))
@@ -443,5 +443,44 @@ func TestAReplicaIsAPermanentFailure(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		assert.LessOrEqual(t, r.Stat().Connects, 1+2*10, "twice a second")
+	})
+}
+
+func TestWaitingForTheAddressDoesNotUseUpTheNodeTimeout(t *testing.T) {
+	t.Parallel()
+	for _, idle := range []time.Duration{2 * time.Second, follow.LongIdle} {
+		synctest.Test(t, func(t *testing.T) {
+			f := serve(t, &fake{handle: func(int, net.Conn, []string) string { time.Sleep(3 * timeout / 4); return ":1\r\n" }})
+			f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 3); return true }
+			r := f.rig(t, withMoved(func(context.Context) bool { time.Sleep(timeout / 3); return false }))
+			r.mustCall(t, renew())
+			time.Sleep(idle)
+			r.mustCall(t, release("key"))
+		})
+	}
+}
+
+func TestASilentConnectionIsLeftAlthoughConnectingIsSlow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const connect = 20 * timeout
+		f := serve(t, &fake{handle: func(n int, _ net.Conn, _ []string) string {
+			if n == 1 {
+				return ""
+			}
+			return ":1\r\n"
+		}})
+		r := f.rig(t, withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if f.dials.Load() > 0 {
+				select {
+				case <-time.After(connect):
+				case <-ctx.Done():
+				}
+			}
+			return f.dial(ctx, network, addr)
+		}))
+		r.send(newBox(), renew())
+		time.Sleep(2*connect + 4*timeout) // one connection for the test, and one for the calls
+		r.mustCall(t, renew())
 	})
 }

@@ -8,7 +8,9 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -273,4 +275,63 @@ func TestACallerThatVerifiesIsToldTheIPAddressOfTheMaster(t *testing.T) {
 		require.NoError(t, errors.Join(err, p.Close()))
 		require.Equal(t, "127.0.0.1", <-name)
 	}
+}
+
+func TestLaterConnectionsResumeTheSessionUnlessTheConfigurationDecides(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		change  func(*tls.Config)
+		resumed bool
+	}{
+		"by default":      {func(*tls.Config) {}, true},
+		"without tickets": {func(c *tls.Config) { c.SessionTicketsDisabled = true }, false},
+		"its own cache":   {func(c *tls.Config) { c.ClientSessionCache = forgetfulCache{} }, false},
+		"it must see each certificate": {func(c *tls.Config) {
+			c.VerifyPeerCertificate = func([][]byte, [][]*x509.Certificate) error { return nil }
+		}, false},
+	} {
+		node, roots := encrypted(t, "127.0.0.1")
+		var resumed atomic.Bool
+		config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, VerifyConnection: func(s tls.ConnectionState) error {
+			resumed.Store(s.DidResume)
+			return nil
+		}}
+		test.change(config)
+		r := overSockets(t, node.Addr(), withTLSConfig(config))
+		for range 2 {
+			_, err := r.Ask(t.Context(), "PING")
+			require.NoError(t, err)
+		}
+		assert.Equal(t, test.resumed, resumed.Load(), name)
+	}
+}
+
+type forgetfulCache struct{}
+
+func (forgetfulCache) Get(string) (*tls.ClientSessionState, bool) { return nil, false }
+func (forgetfulCache) Put(string, *tls.ClientSessionState)        {}
+
+// Redis does this with "tls-session-caching no", if it asks for client certificates.
+func TestAServerThatFailsOnItsOwnTicketsGetsFullHandshakes(t *testing.T) {
+	t.Parallel()
+	roots, server := authority(t, "127.0.0.1")
+	var offered atomic.Int32
+	accepting := server.Clone()
+	server.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		const preSharedKey = 41
+		if !slices.Contains(hello.Extensions, preSharedKey) {
+			return accepting, nil
+		}
+		offered.Add(1)
+		return nil, errors.New("session id context uninitialized")
+	}
+	node := miniredis.NewMiniRedis()
+	require.NoError(t, node.StartTLS(server))
+	t.Cleanup(node.Close)
+	r := overSockets(t, node.Addr(), withTLSConfig(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
+	for range 5 {
+		_, err := r.Ask(t.Context(), "PING")
+		require.NoError(t, err)
+	}
+	assert.EqualValues(t, 1, offered.Load())
 }

@@ -24,6 +24,18 @@ type timing struct {
 	late     bool // the node has had its time, too
 }
 
+// setupTimeLocked returns by how much the timeout of a new call is extended, because it must first wait
+// for a proof or for a new connection. Only a wait that is known to be normal for this node counts.
+func (p *Pool) setupTimeLocked(c *Call) (setup time.Duration) {
+	switch {
+	case p.link == nil && p.state == Connecting:
+		setup = p.follower.ConnectTime()
+	case p.link != nil && p.follower.MaySend(c.follow()) == follow.Unproven:
+		setup = p.follower.Delay()
+	}
+	return min(setup, (connectTimeouts-1)*p.config.Timeout)
+}
+
 // allowanceLocked returns how long an expired call must have been in flight for the node to be late.
 func (p *Pool) allowanceLocked(c *Call) time.Duration {
 	slack := p.window.slack(p.config.Timeout)
@@ -99,8 +111,8 @@ func (p *Pool) takeTimedOutLocked(results *deliveries, due time.Duration, cause 
 	})
 }
 
-// watchLocked arms the watchdog for the deadline of a call, or returns false if that is over. All timeouts are the same, so
-// an armed timer is early enough for a newer call: most need no look at the clock.
+// watchLocked arms the watchdog for the deadline of a call, or returns false if that is over. The timer is never
+// set more than a timeout ahead, so it is early enough for a newer call: most need no look at the clock.
 func (p *Pool) watchLocked(deadline time.Duration) bool {
 	if p.due != 0 && deadline >= p.due {
 		return true
@@ -132,7 +144,7 @@ func (p *Pool) handleTimeouts() {
 	excuse := fired-p.due > p.config.Timeout/2 && !p.graceUsed
 	p.due, p.graceUsed = 0, false
 	var results deliveries
-	earliest := now + minWatchdogInterval
+	earliest := now + max(minWatchdogInterval, watchdogPausePerCall*time.Duration(p.waiting.len()+p.flight.len()))
 	switch next := p.nextDueLocked(); {
 	case next == 0 || next > fired: // no call is overdue
 		earliest = now
@@ -145,14 +157,18 @@ func (p *Pool) handleTimeouts() {
 		results = p.overdueLocked(fired)
 	}
 	if next := p.nextDueLocked(); next != 0 && p.due == 0 {
-		p.armLocked(now, max(next, earliest))
+		p.armLocked(now, min(max(next, earliest), now+p.config.Timeout))
 	}
 	p.mu.Unlock()
 	results.run()
 }
 
-// minWatchdogInterval keeps the watchdog from firing for every single call.
-const minWatchdogInterval = time.Millisecond
+// The watchdog looks at all open calls, so it must not fire for every single one. Its pause grows with
+// their number, which bounds its share of a processor at a few percent.
+const (
+	minWatchdogInterval  = time.Millisecond
+	watchdogPausePerCall = 4 * time.Microsecond
+)
 
 // nextDueLocked returns the earliest deadline of a call that is not late yet; 0 if there is none.
 func (p *Pool) nextDueLocked() (next time.Duration) {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -299,4 +300,37 @@ func TestTimeSpentInTheClientDoesNotCountAgainstTheNode(t *testing.T) {
 			assert.Len(t, b.late, 1)
 		})
 	}
+}
+
+// momentCounter is a clock that counts at how many different moments it is read.
+type momentCounter struct {
+	clock.Clock
+	last, moments atomic.Int64
+}
+
+func (c *momentCounter) Elapsed() time.Duration {
+	now := c.Clock.Elapsed()
+	if c.last.Swap(int64(now)) != int64(now) {
+		c.moments.Add(1)
+	}
+	return now
+}
+
+// Each time that the watchdog fires, it looks at all open calls.
+func TestTheWatchdogFiresLessOftenWithManyCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const calls, patience = 10_000, 10 * time.Second
+		f, counter := serve(t, &fake{handle: func(int, net.Conn, []string) string { return "" }}), &momentCounter{Clock: clock.System()}
+		r, b := f.rig(t, withClock(counter), withTimeout(patience)), newBox()
+		for range calls {
+			r.send(b, renew())
+			time.Sleep(patience / calls / 2)
+		}
+		time.Sleep(patience / 2)
+		before := counter.moments.Load()
+		time.Sleep(patience / 10) // A fifth of the calls time out, at 2,000 different moments.
+		assert.Less(t, counter.moments.Load()-before, int64(100))
+		assert.InDelta(t, calls/5, len(b.delivered()), calls/50)
+	})
 }

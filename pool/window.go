@@ -133,7 +133,7 @@ func (p *Pool) timeReplyLocked(l *link, c *Call) {
 // more than the rest. A call that waited for the connection does not count, nor one that was sent twice.
 func (p *Pool) measureLocked(l *link, c *Call) {
 	const few, slower, faster = 8, 4, 2
-	if c.Began < max(l.since, l.resumed) || c.resent {
+	if c.Began < max(l.since, l.resumed, l.unblocked) || c.resent {
 		return
 	}
 	p.measurable++

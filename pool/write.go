@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -148,7 +149,7 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.readSide.recallLocked()
 	now := p.config.Clock.Elapsed()
 	if l.blocked {
-		l.blocked, l.resumed = false, now
+		l.blocked, l.unblocked = false, now
 	}
 	if l.late == 0 {
 		p.window.forget(now)
@@ -161,9 +162,7 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			}
 		}
 		c := p.waiting.pop()
-		if p.config.FailoverGuard > 0 && c.Script.Effect != 0 { // The wait for a proof is not the node's time.
-			c.deadline = max(c.deadline, max(l.since, l.resumed)+p.config.Timeout)
-		}
+		c.deadline = max(c.deadline, p.verifiedAt(l, &c)+p.config.Timeout)
 		if err := p.refusedLocked(&c); err != nil {
 			unsent.add(Result{Err: err}, c)
 			continue
@@ -178,6 +177,15 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	}
 	p.window.crowded = p.window.crowded && p.waiting.len() > 0
 	return unsent
+}
+
+// verifiedAt returns when calls like c have last stopped waiting for the pool to verify the server of l.
+// That wait is not the node's time.
+func (p *Pool) verifiedAt(l *link, c *Call) time.Duration {
+	if p.config.FailoverGuard > 0 && c.Script.Effect != 0 {
+		return max(l.resumed, l.unblocked, l.since) // A new connection is a proof.
+	}
+	return l.resumed
 }
 
 // refusedLocked returns why a call that may grant or prolong a lock must not be sent now. A release may have been executed

@@ -385,21 +385,15 @@ func TestAScheduledJobWaitsOutEitherGuard(t *testing.T) {
 	}
 }
 
-// A process that had a connection pauses from when it notices a restart, and a new one only from the
-// restart itself.
+// Guards may differ, as they do while a longer one is being deployed.
 func TestAReplicaWithALongerPauseDoesNotRepeatTheJob(t *testing.T) {
 	for way, schedule := range scheduled {
 		t.Run(way, func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c, j := newCluster(t, 1), new(cronJob)
-				tap := newWiretap(c)
-				old := restartGuarded(t, c, redlock.WithDialer(tap.Dial))
-				acquired(t, old, "earlier")
-				tap.OnDial(func(string) error { return errTest })
+				old := coldLocker(t, c, redlock.WithTTL(guardedTTL), redlock.WithRestartGuard(68*time.Second))
 				require.NoError(t, c.Node(0).RestartEmpty())
-				time.Sleep(time.Minute)
-				tap.OnDial(nil)
-				time.Sleep(5 * time.Second)
+				time.Sleep(65 * time.Second) // Its pause lasts 20 s more, whereas the other's is over.
 
 				var replicas sync.WaitGroup
 				replicas.Go(func() { assert.NoError(t, schedule(t, old, j)) })

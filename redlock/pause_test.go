@@ -19,7 +19,7 @@ import (
 
 const (
 	guardedTTL = 5 * time.Second
-	guardPause = 10 * time.Second // 1.25 × (guardedTTL + 3 s)
+	guardPause = guardedTTL + 4*time.Second
 )
 
 func guardedLocker(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) *redlock.Locker {
@@ -47,7 +47,7 @@ func TestTheFailoverGuardPausesUntilForgottenLocksHaveExpired(t *testing.T) {
 				_, err = rival.TryAcquire(t.Context(), job)
 				requireOutcome(t, err, redlock.ErrNoQuorum)
 				require.Equal(t, guardPause, requireQuorumError(t, err).Pause)
-				require.ErrorContains(t, err, "for another 10s")
+				require.ErrorContains(t, err, "for another 9s")
 
 				began := time.Now()
 				k, err := rival.Acquire(t.Context(), job, redlock.WithOutageTolerance(0))

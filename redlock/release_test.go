@@ -441,3 +441,32 @@ func TestTheContextEndsBeforeTheFirstNodeIsReleased(t *testing.T) {
 		require.NoError(t, <-released)
 	})
 }
+
+func TestTheReleaseOfABareQuorumWaitsForASlowNodeButNotForAHungOne(t *testing.T) {
+	for name, test := range map[string]struct {
+		disturb func(*redlocktest.Node)
+		minHold time.Duration
+		want    error
+		within  time.Duration
+	}{
+		"hung":                       {(*redlocktest.Node).Hang, 0, nil, 100 * time.Millisecond},
+		"a little slow, with no key": {func(n *redlocktest.Node) { n.Delete(job); n.SetDelay(40 * time.Millisecond) }, 0, redlock.ErrLost, 40 * time.Millisecond},
+		"slow, with a hold to keep":  {func(n *redlocktest.Node) { n.SetDelay(300 * time.Millisecond) }, 5 * time.Second, nil, 300 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 3)
+				each(c, upTo(3), func(n *redlocktest.Node) { n.SetDelay(time.Millisecond) })
+				l := newLocker(t, c)
+				c.Node(2).Set(job, "a rival's attempt", time.Hour)
+				k := acquired(t, l, job, redlock.WithMinHold(test.minHold))
+				time.Sleep(time.Millisecond)
+				test.disturb(c.Node(1))
+				defer c.Node(1).Resume()
+				var err error
+				require.LessOrEqual(t, took(func() { err = k.Release(t.Context()) }), test.within)
+				require.ErrorIs(t, err, test.want)
+			})
+		})
+	}
+}

@@ -95,3 +95,41 @@ func TestAWaiterFindsAnExpiredLockAfterThoseAheadGaveUp(t *testing.T) {
 		requireGrant(t, wait(t.Context(), newLocker(t, c), slowPoll), expiry, time.Second/2)
 	})
 }
+
+// A process that only waits must verify the server before its attempt, while its busy rival has a proof.
+func TestAQuietWaiterKeepsItsTurnWhileItVerifiesTheServer(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		tap := newWiretap(c)
+		tap.OnDial(func(string) error { time.Sleep(20 * time.Millisecond); return nil })
+		busy, quiet := guardedLocker(t, c, redlock.WithDialer(tap.Dial)), guardedLocker(t, c, redlock.WithDialer(tap.Dial))
+		held, err := busy.Acquire(t.Context(), job)
+		require.NoError(t, err)
+		waiter := wait(t.Context(), quiet)
+		time.Sleep(3 * time.Second)
+
+		release(t, acquired(t, busy, "other"))
+		release(t, held)
+		rival := wait(t.Context(), busy)
+		release(t, requireGrant(t, waiter, time.Now(), 25*time.Millisecond))
+		release(t, requireGrant(t, rival, time.Now(), 25*time.Millisecond))
+	})
+}
+
+func TestAProcessThatNoLongerWaitsEndsItsSubscription(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		holder, l := newLocker(t, c), newLocker(t, c)
+		for _, pause := range []time.Duration{time.Second, time.Minute, time.Minute} {
+			held := acquired(t, holder, job, redlock.WithTTL(time.Hour))
+			waiter := wait(t.Context(), l)
+			time.Sleep(30 * time.Second)
+			require.Equal(t, 3, c.Node(0).Connections())
+			release(t, held)
+			release(t, requireGrant(t, waiter, time.Now(), time.Millisecond))
+			if time.Sleep(pause); pause > time.Second {
+				require.Equal(t, 2, c.Node(0).Connections())
+			}
+		}
+	})
+}

@@ -13,8 +13,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
-// pause is that of a guarded peer.
-const pause = (time.Hour + 3*time.Second) * 5 / 4
+// The pause of a guarded peer lasts an hour and a little, and up to a quarter more in earlier versions.
+const shortestPause, longestPause = time.Hour, (time.Hour + 3*time.Second) * 5 / 4
 
 // guardedNode is one node whose peers use the failover guard. Tests date its marker back instead of
 // waiting for the pause to pass.
@@ -29,13 +29,15 @@ func (n guardedNode) start(program string) *peer {
 	return startPeer(n.t, program, []string{n.addr}, "GUARDED_PREFIX="+n.prefix)
 }
 
-func (n guardedNode) requirePause(program, verb string, want time.Duration) {
+// requirePause checks that a new process meets a pause that has lasted for about so long.
+func (n guardedNode) requirePause(program, verb string, lasted time.Duration) {
 	n.t.Helper()
 	p := n.start(program)
 	defer p.kill()
 	p.send(verb, "job")
 	refusal := p.receive()
-	require.InDelta(n.t, want.Minutes(), refusal.Pause.Minutes(), 5, "%+v", refusal)
+	require.Greater(n.t, refusal.Pause, shortestPause-lasted-5*time.Minute, "%+v", refusal)
+	require.LessOrEqual(n.t, refusal.Pause, longestPause-lasted, "%+v", refusal)
 }
 
 func (n guardedNode) marker() string {
@@ -62,14 +64,14 @@ func (n guardedNode) backdate(by time.Duration) string {
 // that none begins it again, and that they exclude each other afterwards.
 func (n guardedNode) requireSharedPause(from, to string) {
 	n.t.Helper()
-	halfway := n.backdate(pause / 2)
+	halfway := n.backdate(shortestPause / 2)
 	for _, program := range []string{to, from} {
-		n.requirePause(program, "try", pause/2)
-		n.requirePause(program, "read", pause/2)
+		n.requirePause(program, "try", shortestPause/2)
+		n.requirePause(program, "read", shortestPause/2)
 	}
 	require.Equal(n.t, halfway, n.marker(), "the pause began again")
 
-	over := n.backdate(pause/2 + time.Minute)
+	over := n.backdate(longestPause - shortestPause/2 + time.Minute)
 	holder, contender := n.start(from), n.start(to)
 	holder.must("try", "job")
 	contender.refused("try", "job")
@@ -81,7 +83,7 @@ func (n guardedNode) requireSharedPause(from, to string) {
 
 func (r rollout) testGuard(t *testing.T) {
 	n := guardedNode{t: t, addr: r.addrs[0], master: r.servers[0], prefix: t.Name() + ":"}
-	n.requirePause(r.from, "try", pause)
+	n.requirePause(r.from, "try", 0)
 	n.requireSharedPause(r.from, r.to)
 }
 
@@ -105,11 +107,11 @@ func (r rollout) testGuardedCluster(t *testing.T, v version) {
 // testUpgradeOfTheGuard is for a master that Sentinels or the members of a cluster have chosen. If the
 // earlier version v has stored no term, the first upgraded process begins one pause.
 func (r rollout) testUpgradeOfTheGuard(v version, n guardedNode) {
-	n.requirePause(r.from, "try", pause)
+	n.requirePause(r.from, "try", 0)
 	if !v.moves {
-		n.backdate(2 * pause)
+		n.backdate(2 * longestPause)
 		n.start(r.from).must("try", "before")
-		n.requirePause(r.to, "try", pause)
+		n.requirePause(r.to, "try", 0)
 	}
 	n.requireSharedPause(r.from, r.to)
 }

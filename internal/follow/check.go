@@ -68,17 +68,17 @@ func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.
 // Checking reports whether a check is under way.
 func (p *Policy) Checking() bool { return p.conn.check.phase != unchecked }
 
-// quarantines reports whether the restart guard would take any new connection for a restart.
-func (p *Policy) quarantines() bool { return p.RestartGuard && p.conn.Anonymous }
+// Quarantines reports whether the restart guard would take any new connection for a restart.
+func (p *Policy) Quarantines() bool { return p.RestartGuard && p.conn.Anonymous }
 
 func (p *Policy) probeDue(call Call) bool {
 	c := &p.conn
-	return (call.Began >= c.probeAt || c.idleBefore(call) >= longIdle) && c.check.causes&schedule == 0 && !p.quarantines()
+	return (call.Began >= c.probeAt || c.idleBefore(call) >= LongIdle) && c.check.causes&schedule == 0 && !p.Quarantines()
 }
 
 func (p *Policy) probe(a *Action, idle time.Duration, v View) {
 	t, holdUntil := ifDifferent, time.Duration(0)
-	if idle >= longIdle || p.Lifetime > 0 && v.Now-p.conn.since >= p.Lifetime {
+	if idle >= LongIdle || p.Lifetime > 0 && v.Now-p.conn.since >= p.Lifetime {
 		if t = ifDrained; idle >= askEvery {
 			holdUntil = p.holdUntil(v)
 		}
@@ -107,13 +107,13 @@ func (p *Policy) remedyFor(c Call, kind refusal.Kind) (_ remedy, curable bool) {
 	case refusal.ReadOnly, refusal.MasterDown, refusal.Moved, refusal.LoggedOut:
 		return remedy{always, firstPause}, true
 	case refusal.Busy, refusal.Unwritable, refusal.ClusterDown:
-		return remedy{ifDifferent, probeEvery}, !p.quarantines()
+		return remedy{ifDifferent, probeEvery}, !p.Quarantines()
 	case refusal.Forbidden:
 		switch {
 		case !p.LoginChanges:
-			return remedy{ifDifferent, probeEvery}, !p.quarantines()
+			return remedy{ifDifferent, probeEvery}, !p.Quarantines()
 		case c.Effect == 0: // Perhaps only the queues are forbidden.
-			return remedy{ifDrained, probeEvery}, !p.quarantines()
+			return remedy{ifDrained, probeEvery}, !p.Quarantines()
 		}
 		return remedy{always, 2 * firstPause}, true
 	default:
@@ -143,6 +143,7 @@ func (p *Policy) refused(a *Action, call Call, kind refusal.Kind, v View) {
 func (p *Policy) checked(a *Action, e Event, v View) {
 	c := &p.conn.check
 	if e.Finding == SameServer {
+		p.dialTook.note(v.Now - e.Dial.Began)
 		p.reached(e.Dial, e.Epoch)
 	}
 	if c.phase != dialling || e.Dial.Number < c.first {

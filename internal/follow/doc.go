@@ -12,8 +12,9 @@
 //
 // Each rule has its scenarios in the file of its name in testdata.
 //
-//  1. ask: A pool in use asks twice a second, and at once after an announcement. If the last answer
-//     is a second old, calls wait for the next.
+//  1. ask: A pool in use asks twice a second, and at once after an announcement. While answers are
+//     proofs, it asks only as often as rule 8 needs. If the last answer is a second old, and the pool has
+//     been quiet for half of that, calls wait for the next.
 //  2. move: If the address has moved, a check follows, and acquisitions wait for its end. A signal
 //     that stays on although checks reach the same server is obeyed less and less often.
 //  3. probe: A busy pool checks every 15 to 30 seconds. A connection that has been idle for long, or
@@ -30,7 +31,8 @@
 //     connection stays, unless it is known to be the wrong one.
 //  8. prove: Under the failover guard, a call that grants or prolongs a lock needs proof that the
 //     address led to this server within the last second. A check gives that, and so does an answer
-//     in which witnesses vouch for the server. A busy pool gets it early, and failures back off.
+//     in which witnesses vouch for the server. A busy pool gets it early, by twice the time that
+//     proofs have recently taken and a little more. Failures back off.
 //     In a cluster only witnesses give proof, and calls leave a server once the slot has another owner.
 //     The latest proof also says in which epoch the witnesses have named the server.
 //  9. restart: Under the restart guard, a server that has lost its scripts may have restarted behind

@@ -19,10 +19,11 @@ const (
 	// ConnectTimeouts is how many node timeouts connecting may take before another attempt begins
 	// beside it. TCP, TLS and the handshake are several round trips.
 	ConnectTimeouts = 4
+	// LongIdle is the time without a call after which a router may have forgotten a connection.
+	LongIdle = 10 * time.Second
 
 	askEvery   = 500 * time.Millisecond
 	probeEvery = 30 * time.Second // at most; the least is half of it
-	longIdle   = 10 * time.Second
 )
 
 // Policy follows the address of one pool. It is not safe for concurrent use.
@@ -35,6 +36,29 @@ type Policy struct {
 	dials        int // how many were begun
 	moves, cures backoff
 	falseAlarm   bool // the last check for a move has found no other master
+
+	askTook, dialTook recentTime // of questions and dials that have succeeded
+}
+
+// A recentTime is about the longest that something has taken recently.
+type recentTime time.Duration
+
+// note bounds a sample, because a server that was frozen is not slow. One quick sample says little.
+func (r *recentTime) note(took time.Duration) { *r = max(recentTime(min(took, SlowLimit/4)), *r/2) }
+
+// ample returns a time that is very likely to suffice.
+func (r recentTime) ample() time.Duration { return 2 * time.Duration(r) }
+
+// ConnectTime returns how long to allow for a new connection. It is 0 before the first.
+func (p *Policy) ConnectTime() time.Duration { return p.dialTook.ample() }
+
+// Delay returns how long an acquisition on a quiet connection may have to wait before it is sent:
+// for the answer to a question, and under the failover guard for a proof.
+func (p *Policy) Delay() time.Duration {
+	if p.FailoverGuard {
+		return max(p.askTook, p.dialTook).ample()
+	}
+	return min(p.askTook.ample(), p.Timeout/2)
 }
 
 // connection is the state of the connection in use.
@@ -72,6 +96,7 @@ func (p *Policy) Connect(c Connection, v View) {
 	if c.Elected {
 		p.conn.proof = proof{at: never, byWitnesses: true}
 	}
+	p.dialTook.note(v.Now - c.DialledAt)
 	p.scheduleProbe(v.Now)
 	p.watch(v)
 }
@@ -117,7 +142,7 @@ func (p *Policy) used(a *Action, c Call, v View) {
 		p.probe(a, p.conn.idleBefore(c), v)
 	}
 	if p.askDue(c.Began) {
-		p.ask(a, c.Began >= p.conn.askAt+askEvery, v)
+		p.ask(a, c.Began >= max(p.conn.askAt, p.conn.usedAt)+askEvery, v)
 	}
 	if p.proofDue(c) {
 		p.prove(a, c, v)

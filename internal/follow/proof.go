@@ -56,11 +56,17 @@ func (p *Policy) proven(c Call) bool {
 	return !p.awaitsCheck(c) && (!p.needsProof(c) || c.Began <= p.ProvenUntil())
 }
 
+// renewProofAt returns when the next proof must begin in order to arrive before the latest one ends.
+func (p *Policy) renewProofAt() time.Duration {
+	const slack = 100 * time.Millisecond // for a process or a server that is briefly busy
+	return p.ProvenUntil() - min(p.Delay()+slack, ProofLasts/2)
+}
+
 // proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
 func (p *Policy) proofDue(c Call) bool {
 	conn := &p.conn
 	underWay := conn.check.serves(c) && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
-	return p.needsProof(c) && c.Began >= conn.proof.at+ProofLasts/2 && conn.proof.retryAt == 0 && !underWay
+	return p.needsProof(c) && c.Began >= p.renewProofAt() && conn.proof.retryAt == 0 && !underWay
 }
 
 // serves reports whether the check has begun late enough to be a proof for the call.

@@ -17,8 +17,10 @@ const (
 	overtaken // an announcement has come since it began, so it is asked again
 )
 
+// askDue leaves the questions to the proof while their answers are what renews it.
 func (p *Policy) askDue(now time.Duration) bool {
-	return p.conn.Askable && now >= p.conn.askAt && p.conn.question.phase == unasked
+	vouched := p.FailoverGuard && p.conn.proof.byWitnesses && now < p.renewProofAt()
+	return p.conn.Askable && now >= p.conn.askAt && p.conn.question.phase == unasked && !vouched
 }
 
 func (p *Policy) ask(a *Action, hold bool, v View) {
@@ -43,6 +45,9 @@ func (p *Policy) announced(a *Action, v View) {
 func (p *Policy) answered(a *Action, e Event, v View) {
 	asked := p.conn.question
 	p.conn.question, p.conn.askAt = question{}, v.Now+askEvery
+	if e.Err == nil {
+		p.askTook.note(v.Now - asked.began)
+	}
 	switch {
 	case e.Err != nil:
 		p.disproved(e.Err, v)

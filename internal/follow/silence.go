@@ -2,8 +2,8 @@ package follow
 
 import "time"
 
-// maxSilence is for how long a connection with late replies may bring none at all.
-const maxSilence = 10 * time.Second
+// MaxSilence is for how long a connection with late replies may bring none at all.
+const MaxSilence = 10 * time.Second
 
 // silence finds a connection that is dead without an error, because the server's host is gone or a
 // firewall has dropped it.
@@ -71,7 +71,7 @@ func (p *Policy) tested(replied bool, v View) {
 	switch {
 	case replied: // A server that hung or is slow replies on both connections, so ours gets as long again.
 		s.state, s.lookAt = condemned, v.Now+min(p.lookEvery()+v.Now-s.tested, p.Timeout)
-	case v.Late && v.Now-s.since >= p.Timeout+maxSilence:
+	case v.Late && v.Now-s.since >= p.Timeout+MaxSilence:
 		s.state = condemned
 	}
 }

@@ -123,7 +123,7 @@ func TestSentinelsAreAskedOnDemandOverKeptConnections(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		require.EqualValues(t, 3*2, f.dials.Load())
-		require.EqualValues(t, 3*5, f.questions.Load())
+		require.EqualValues(t, 3+2*4, f.questions.Load(), "all at first, and then a majority")
 	})
 }
 
@@ -178,7 +178,7 @@ func TestASentinelWhoseMasterIsDownIsDialledAgainWithBackoff(t *testing.T) {
 			return master
 		}
 		require.Equal(t, "gone:1", pollFor(2*time.Second))
-		require.EqualValues(t, 3*2*3, f.dials.Load(), "at first, after 0.5 s and after another second")
+		require.EqualValues(t, 2*(3+2+2), f.dials.Load(), "all at first, and a majority after 0.5 s and after another second")
 
 		f.mu.Lock()
 		copy(replies, slices.Repeat([]string{names("alive", 0)}, 3))

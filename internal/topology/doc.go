@@ -21,6 +21,8 @@
 //     A server is refused if it has another run id, and was running when they read theirs.
 //   - Vouching. A majority that gives a server's run id and an IP address spares the failover guard
 //     a new connection.
+//   - Economy. If listed Sentinels have decided the last poll, they are asked first. The others are
+//     asked only if these fail, disagree or are slow.
 //
 // The rules for a [Cluster] are:
 //

@@ -37,6 +37,8 @@ type Group struct {
 	peers  []Peer            // that witnesses have announced, as seen from here
 	idAt   map[string]string // who has given the latest answer from an endpoint, if it has told
 	failed map[string]bool   // the latest question to an endpoint has failed
+
+	lastMajority []string // the listed Sentinels that have decided the latest poll; nil if they did not suffice
 }
 
 // NewGroup returns the group of the listed Sentinels. Under the failover guard, nothing less than a

@@ -254,3 +254,28 @@ func TestOnlyAMajorityThatNamesARunIDAtAnIPAddressVouches(t *testing.T) {
 	assert.False(t, master(2, topology.Claim{Endpoint: "10.0.0.1:1"}).Vouches(topology.Server{}))
 	assert.False(t, master(2, topology.Claim{Endpoint: "name:1", RunID: "r"}).Vouches(s))
 }
+
+func TestOnlyTheLastMajorityIsAskedWhileItAgrees(t *testing.T) {
+	all := []string{"a:1", "b:1", "c:1"}
+	a, b, c := says("a", oldMaster, "b", "c"), says("b", oldMaster, "a", "c"), says("c", oldMaster, "a", "b")
+	for name, test := range map[string]struct {
+		said        answers
+		asked, next []string
+		took        time.Duration
+	}{
+		"it agrees":     {answers{"a:1": a, "b:1": b, "c:1": c}, all[:2], all[:2], 0},
+		"one disagrees": {answers{"a:1": says("a", newMaster, "b", "c"), "b:1": b, "c:1": c}, all, all[1:], 0},
+		"one is dead":   {answers{"a:1": dead, "b:1": b, "c:1": c}, all, all[1:], 0},
+		"one hangs":     {answers{"b:1": b, "c:1": c}, all, all[1:], patience / 2},
+	} {
+		for _, guard := range []bool{guarded, unguarded} {
+			g := topology.NewGroup(all, guard, patience)
+			require.Equal(t, all, poll(g, answers{"a:1": a, "b:1": b, "c:1": c}, first).asked)
+			o := poll(g, test.said, first)
+			assert.Equal(t, oldMaster.Endpoint, o.endpoint(), name)
+			assert.Equal(t, test.asked, o.asked, name)
+			assert.Equal(t, test.took, o.took, name)
+			assert.Equal(t, test.next, poll(g, test.said, first).asked, name)
+		}
+	}
+}

@@ -20,6 +20,10 @@ type Poll struct {
 	announced []Peer        // in the answers, and those remembered ones that have been asked
 	deadline  time.Duration // of the patience, which starts again with the first claim
 	claimed   bool          // a Sentinel has named a master
+
+	// Only these Sentinels are asked, until they have answered or it is widenAt. Then it is nil.
+	first   []string
+	widenAt time.Duration
 }
 
 // A Step is what the caller of a poll does next.
@@ -31,7 +35,7 @@ type Step struct {
 
 // Poll begins a poll.
 func (g *Group) Poll(now time.Duration) *Poll {
-	return &Poll{group: g, answers: map[string]Report{}, deadline: now + g.patience}
+	return &Poll{group: g, answers: map[string]Report{}, deadline: now + g.patience, first: g.lastMajority, widenAt: now + g.patience/2}
 }
 
 // Add takes the answer from an endpoint. One that comes after the end still tells the group who is there.
@@ -59,9 +63,18 @@ func (p *Poll) Add(endpoint string, r Report, now time.Duration) {
 // Next says whom to ask, or that the poll is over.
 func (p *Poll) Next(now time.Duration) Step {
 	g, count := p.group, p.count()
-	if _, agreed := count.majority(); agreed {
+	if m, agreed := count.majority(); agreed {
 		g.keepOnly(slices.DeleteFunc(slices.Clone(g.peers), func(peer Peer) bool { return !slices.Contains(p.announced, peer) }))
+		if g.lastMajority = p.listedSupporters(m); len(g.lastMajority) < count.needed {
+			g.lastMajority = nil
+		}
 		return Step{Done: true}
+	}
+	if p.first != nil {
+		if now < p.widenAt && (len(p.asked) == 0 || len(p.pending()) > 0) {
+			return Step{Ask: p.unasked(p.first), WakeAt: p.widenAt}
+		}
+		p.first, g.lastMajority, p.deadline = nil, nil, now+g.patience
 	}
 	step, overdue := Step{Ask: p.unasked(g.listed)}, now >= p.deadline
 	if !p.claimed && (overdue || len(p.pending()) == 0) {
@@ -78,6 +91,14 @@ func (p *Poll) Next(now time.Duration) Step {
 		step.WakeAt = p.deadline
 	}
 	return step
+}
+
+// listedSupporters returns the listed endpoints that have named a master.
+func (p *Poll) listedSupporters(m Master) []string {
+	return slices.DeleteFunc(slices.Clone(p.group.listed), func(endpoint string) bool {
+		r, answered := p.answers[endpoint]
+		return !answered || r.Err != nil || !slices.Contains(m.claims, r.Master)
+	})
 }
 
 // leads returns the announced endpoints that may bring another vote.

@@ -16,7 +16,8 @@
 //  1. turn: A refused caller joins the queue, and makes one attempt for each turn that it is given.
 //     Otherwise the cost of a release would grow with the number of waiters.
 //  2. yield: A process that has just met rivals joins before its first attempt. It is awake, and
-//     would always beat the waiter that it has woken.
+//     would always beat the waiter that it has woken. If it cannot join yet, it sleeps through the
+//     claim of that waiter.
 //  3. claim: A waiter sleeps through another's claim. Otherwise near waiters would overtake a
 //     distant one. The client that caused the claim rechecks afterwards, in case nobody came.
 //  4. backoff: The head retries with exponential backoff, because a wake-up can be lost. The

@@ -187,7 +187,8 @@ func (w *Waiter) mayHaveHiddenRelease(v View) bool {
 func (w *Waiter) withoutQueue(v View) Step {
 	switch {
 	case !w.tried: // yield
-		return w.sleep(v, min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), Try)
+		claimed := w.capToDeadline(v, min(v.ClaimedUntil-v.Now, maxBackoff))
+		return w.sleep(v, max(min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), claimed), Try)
 	case w.splitDelay > 0: // split
 		return w.sleep(v, w.splitDelay, Try)
 	}

@@ -57,9 +57,9 @@ func TestCheckShowsThePauseUntilItEnds(t *testing.T) {
 		l := coldLocker(t, c, redlock.WithFailoverGuard(time.Minute))
 		found := checked(t, l, c.Addrs()[0])
 		assert.Equal(t, map[string]string{"pause": "warning"}, levels(found))
-		assert.Contains(t, found["pause"].Seen, "1m19s")
-		assert.Equal(t, 78250*time.Millisecond, found["pause"].Pause, "Check itself takes half a second")
-		time.Sleep(79 * time.Second)
+		assert.Contains(t, found["pause"].Seen, "1m4s")
+		assert.Equal(t, 63500*time.Millisecond, found["pause"].Pause, "Check itself takes half a second")
+		time.Sleep(64 * time.Second)
 		assert.Empty(t, checked(t, l, c.Addrs()[0]))
 	})
 }

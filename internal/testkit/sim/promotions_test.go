@@ -2,16 +2,20 @@ package sim_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"regexp"
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -150,5 +154,55 @@ func (h *promotions) acquired(client int, k *redlock.Lock) {
 		h.readers = append(h.readers, k)
 	} else {
 		h.last = k
+	}
+}
+
+// The holder uses all that promises 2 and 10 allow. Its clock is as slow as A1 admits, and the old master's
+// is half the guard ahead. Its address lags for two seconds, and it takes its lock on the old master in the
+// last moment of its proof.
+func TestThePauseCoversClocksAtTheirLimit(t *testing.T) {
+	const slow = 1 - redlock.DefaultDriftFactor
+	for _, guard := range []time.Duration{1200 * time.Millisecond, 10 * time.Second, time.Minute} {
+		for phase := time.Duration(0); phase < time.Second; phase += 100 * time.Millisecond { // Numbers restart from whole seconds.
+			synctest.Test(t, func(t *testing.T) {
+				cluster := sim.NewCluster(1, 1)
+				pair := cluster.NewPair(0)
+				cluster.SetSteady()
+				locker := func(client int, rate float64) *redlock.Locker {
+					l, err := redlock.New(cluster.Addrs(), harness.WithClock(harness.RatedClock{Clock: clock.System(), Rate: rate}),
+						redlock.WithFailoverGuard(guard), redlock.WithTTL(guard), redlock.WithMinHold(guard), redlock.WithFencing(true),
+						redlock.WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return pair.Dial(ctx, client) }))
+					require.NoError(t, err)
+					t.Cleanup(func() { _ = l.Close() })
+					return l
+				}
+				holder, rival := locker(0, slow), locker(1, 1)
+				pair.Master().Store(func(s *sim.Store) { s.SetClock(guard/2 - time.Millisecond) })
+				_, err := holder.Acquire(t.Context(), "first pause")
+				require.NoError(t, err)
+				time.Sleep(phase)
+
+				pair.Promote([]time.Time{time.Now().Add(addressLag)})
+				pair.Master().Store(func(s *sim.Store) { s.SetClock(0) })
+				var successor *redlock.Lock
+				var waiting sync.WaitGroup
+				waiting.Go(func() { successor, _ = rival.Acquire(t.Context(), "a") })
+				time.Sleep(addressLag - 10*time.Millisecond)
+				_, err = holder.TryAcquire(t.Context(), "last proof")
+				require.NoError(t, err)
+				time.Sleep(1170 * time.Millisecond) // 0.98 s by its clock
+				began := time.Now()
+				last, err := holder.TryAcquire(t.Context(), "a")
+				require.NoError(t, err)
+
+				waiting.Wait()
+				require.NotNil(t, successor)
+				require.Zero(t, last.Validity(), "two holders")
+				require.Greater(t, time.Since(began), guard, "the minimum hold, by the new master's clock")
+				require.Greater(t, successor.FencingToken(), last.FencingToken())
+				require.NoError(t, errors.Join(holder.Close(), rival.Close()))
+				time.Sleep(time.Second) // for packets that are on their way
+			})
+		}
 	}
 }

@@ -26,7 +26,7 @@ import (
 const (
 	guard         = 10 * time.Second
 	restartPause  = 12500 * time.Millisecond // 1.25 × guard
-	failoverPause = 16250 * time.Millisecond // 1.25 × (guard + 3 s)
+	failoverPause = 14 * time.Second         // guard + 4 s
 	// noticed is the time between two probes, plus the half second that a check takes.
 	noticed = 2600 * time.Millisecond
 )
