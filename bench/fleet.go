@@ -18,6 +18,7 @@ import (
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	redsyncgoredis "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	goredis "github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/testkit/certs"
@@ -60,6 +61,7 @@ func fleetCosts(ctx context.Context, _ *nodes, quick bool, progress logf) (t tab
 	if quick {
 		processes, span, occasional = 10, 500*time.Millisecond, 400*time.Millisecond
 	}
+	logging.Disable() // Each of the failover clients would log its master.
 	var lab servers.Lab
 	defer func() { err = errors.Join(err, lab.Close()) }()
 	secure, err := startSecure(&lab, 3)

@@ -50,7 +50,8 @@ type Config struct {
 	// writes. Default: a [net.Dialer].
 	Dial DialFunc
 	// TLS encrypts every TCP connection. The server name defaults to the host of the address.
-	// VerifyConnection is told that name even if it is an IP address.
+	// VerifyConnection is told that name even if it is an IP address. Sessions are resumed, unless
+	// ClientSessionCache, SessionTicketsDisabled or VerifyPeerCertificate is set.
 	TLS *tls.Config
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
@@ -68,9 +69,10 @@ type Config struct {
 	MaxLifetime time.Duration
 
 	// Timeout is how long the node may take to reply to a command, from the start of its call. The time starts again
-	// for a call that is sent again. A call waits for a connection only that long, too. After four timeouts
-	// another attempt to connect begins, but up to eight of them go on for 15 seconds, and the first
-	// that succeeds counts. So calls of the functions above may overlap.
+	// for a call that is sent again. A call waits that long for a connection, too, and up to three timeouts
+	// longer if earlier connections were slow to open. After four timeouts another attempt to connect
+	// begins, but up to eight of them go on for 15 seconds, and the first that succeeds counts. So calls
+	// of the functions above may overlap.
 	Timeout time.Duration
 	// RestartGuard keeps the node from granting locks for so long, and a quarter longer, after
 	// it restarted, or after another server took over its address. The quarter makes up for

@@ -36,6 +36,12 @@
 // replaces a working one. Under the restart guard, a server without a run id gets no routine
 // checks, because each new connection would count as a restart.
 //
+// A second connection logs in and asks who the server is, in one round trip. It does the rest of the
+// handshake only for another server.
+//
+// When a server ends the connection of a pool that has had no call for ten seconds, the pool connects
+// once more. If it finds the same server, it closes that connection, and is [Idle] until its next call.
+//
 // A replica with "replica-read-only no" accepts writes that its master never sees. If INFO is
 // allowed, a server that is a replica when the pool connects grants and renews nothing, although a
 // key there still counts as a refusal. A later demotion is noticed at once if CONFIG GET showed

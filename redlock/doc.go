@@ -12,7 +12,7 @@
 //	})
 //
 // Redis can forget a lock in a restart or failover, and by default that lock can get a second
-// holder. [WithFailoverGuard] prevents this by pausing new locks, here for 16 seconds, after each
+// holder. [WithFailoverGuard] prevents this by pausing new locks, here for 14 seconds, after each
 // such event and at the first use of a server. With three independent servers and
 // [WithRestartGuard], locks survive the loss of one without a pause. The manual has a [guide], and
 // compares the [setups].

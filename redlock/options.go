@@ -176,8 +176,9 @@ func WithShared(on bool) LockOption { return config.LockFunc(func(c *config.Lock
 // positive, and 366 days at most. It should be well below the TTL and well above the round trip to the nodes.
 //
 // When a majority hangs, TryAcquire, Renew and Release wait this long, or twice as long if they send a second command.
-// The failover guard's verification of a server counts as one. Work that is only slow goes on after the timeout:
-// a connection is still used when it opens, and a renewal still counts when its reply comes.
+// The failover guard's verification of a server counts as one, and takes up to four timeouts on a node that is
+// usually slow to connect to. Work that is only slow goes on after the timeout: a connection is still used
+// when it opens, and a renewal still counts when its reply comes.
 // Acquire and Do try again, for as long as [WithOutageTolerance] says.
 func WithNodeTimeout(d time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.Timeout = d })
@@ -208,11 +209,11 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // a failover, as a cached DNS name can, add that time, and use TTLs of at least twice that time.
 //
 // After each such event, and at the first use of a server, no new lock is granted for
-// 1.25 × (maxTTL + 3 s), from when a client first notices. Locks that the new master has go on being
+// maxTTL plus 4 s, from when a client first notices. Locks that the new master has go on being
 // renewed. Acquire and Do wait for the end of the pause, within [WithMaxWait]; a single attempt returns
 // ErrNoQuorum with [QuorumError.Pause]. [Locker.DoOnce] waits the pause out.
 //
-// While it uses locks, a Locker opens up to two connections a second to verify where the address leads.
+// While it uses locks, a Locker opens a connection about once a second to verify where the address leads.
 // So the TTL should be at least four times as long as connecting takes. While no connection can be
 // made, as in a DNS outage or with an expired password, nothing is granted or renewed.
 // The key of a crashed holder lasts about four seconds longer than its TTL.
@@ -293,6 +294,9 @@ func WithCredentials(f pool.CredentialsFunc) Option {
 
 // WithTLSConfig encrypts the connections to all nodes but unix sockets. Default: none, and TLS for rediss:// only. An
 // address that asks for no encryption (redis://) is refused together with it.
+//
+// Connections resume TLS sessions, unless the configuration has a ClientSessionCache of its own, SessionTicketsDisabled
+// or VerifyPeerCertificate.
 func WithTLSConfig(t *tls.Config) Option {
 	return config.Func(func(c *config.Locker) {
 		c.RefuseIf(t == nil, "WithTLSConfig(nil): no configuration")

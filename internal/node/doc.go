@@ -9,7 +9,8 @@
 //
 // # Sentinels
 //
-// A group is asked for each new connection to the master, and twice a second while it is in use.
+// A group is asked for each new connection to the master, and twice a second while it is in use, or
+// about once a second if its answers are the failover guard's proof.
 // Without the failover guard, a poll that finds no majority waits a quarter of the node timeout for
 // more answers. Each Sentinel has one connection for questions and one for announcements. They are
 // replaced after 20 seconds of use or 10 idle ones, and so follow addresses that have been pointed
