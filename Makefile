@@ -10,12 +10,14 @@ SHELL := bash
 # Tools are pinned here and stay out of go.mod: whoever imports the library must not meet them.
 GOLANGCI_LINT_VERSION := v2.15.0
 GOFUMPT_VERSION       := v0.12.0
+ACTIONLINT_VERSION    := v1.7.12
 APIDIFF_VERSION       := v0.0.0-20261211212107-2c960c75c82f
 
 # ./bin, not GOBIN: another project's version of a tool must be neither used nor replaced.
 BIN           := $(CURDIR)/bin
 GOLANGCI_LINT := $(BIN)/golangci-lint
 GOFUMPT       := $(BIN)/gofumpt
+ACTIONLINT    := $(BIN)/actionlint
 APIDIFF       := $(BIN)/apidiff
 
 # Every module of the repository, the root first. Found, not listed, so that a new module cannot be forgotten;
@@ -109,8 +111,9 @@ fault-matrix: check-go ## try every fault on real nodes, and print the matrix
 HISTORIES ?= 100000
 
 .PHONY: soak
-soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of held locks, slowness, turns and jobs
+soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of upgrades, held locks, slowness, turns and jobs
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
+	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestAnUpgradeByTheManualCostsNoLock$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 40 + 1))
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestHeldLocksAreKept$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 400 + 1))
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestWaitersTakeTurns|TestSlowIsNotFailed|TestAScheduledJobRunsOnce)$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 10 + 1))
 
@@ -180,7 +183,8 @@ cover: check-go ## measure the coverage of the root module, in coverage.out
 
 # gofumpt is asked beside golangci-lint since it reads files that the build tags of this platform leave out.
 .PHONY: lint
-lint: check-go $(GOLANGCI_LINT) $(GOFUMPT) ## check the code of every module
+lint: check-go $(GOLANGCI_LINT) $(GOFUMPT) $(ACTIONLINT) ## check the code of every module, and the GitHub workflow
+	$(ACTIONLINT) -shellcheck= -pyflakes= .github/workflows/*.yml
 	@$(call each_module,lint,$(GOLANGCI_LINT) run ./...)
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):" $$unformatted >&2; exit 1; fi
@@ -251,7 +255,9 @@ define install_tool
 endef
 
 # Phony, as a file's date does not tell its version.
-.PHONY: $(APIDIFF) $(GOLANGCI_LINT) $(GOFUMPT)
+.PHONY: $(ACTIONLINT) $(APIDIFF) $(GOLANGCI_LINT) $(GOFUMPT)
+$(ACTIONLINT):
+	$(call install_tool,actionlint,github.com/rhysd/actionlint/cmd/actionlint,$(ACTIONLINT_VERSION))
 $(APIDIFF):
 	$(call install_tool,apidiff,golang.org/x/exp/cmd/apidiff,$(APIDIFF_VERSION))
 $(GOLANGCI_LINT):

@@ -48,7 +48,6 @@ func (p *Pool) replied(l *link, result Result) bool {
 		return false
 	}
 	l.replies++
-	p.heardAt = c.sent
 	p.timeReplyLocked(l, &c)
 	retried := false
 	if result.Err != nil {
@@ -57,7 +56,7 @@ func (p *Pool) replied(l *link, result Result) bool {
 		retried = p.retryRefusedLocked(l, c, kind)
 		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
 	} else {
-		l.accepted = true
+		l.accepted, p.heardAt = true, c.sent // Behind a proxy, an error may be the first word of a successor.
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
 			p.master = true
 			retried = p.verifyLateGrantLocked(&c, result)

@@ -80,8 +80,10 @@ func (k *Lock) writerScript(c lease.Command) (*scripts.Call, replyReader) {
 	case c.Op == lease.Acquire:
 		return scripts.Acquire(keys, token, c.TTL, counters), readAcquired
 	case c.Op == lease.Resume && k.config.Fencing:
-		return scripts.AcquireAgain(keys, token, c.TTL, counters), readResumed
-	case c.Op == lease.Resume, c.Op == lease.Renew:
+		return scripts.Resume(keys, token, c.TTL, counters), readResumed
+	case c.Op == lease.Resume:
+		return scripts.Resume(keys, token, c.TTL, counters), readRenewed
+	case c.Op == lease.Renew:
 		return scripts.Renew(keys, token, c.TTL, counters), readRenewed
 	case c.Op == lease.Confirm:
 		return scripts.Confirm(keys, token, counters), readConfirmed

@@ -407,3 +407,33 @@ func TestTwoThatResumeALockAtOnceDoNotGetOneNumber(t *testing.T) {
 		require.True(t, one == 0 && other == 0 || one != other, "both have %d", one)
 	})
 }
+
+// Such a key has less time left than the guard adds to its own keys.
+func TestUnderTheGuardALockOfAClientWithoutItIsResumedUnlessThereIsAPause(t *testing.T) {
+	for _, fencing := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			l := guardedLocker(t, c, redlock.WithFencing(fencing))
+			resume := func(left time.Duration) (*redlock.Lock, error) {
+				c.Node(0).Set(job, "another library's", left)
+				return l.Resume(t.Context(), []string{job}, "another library's")
+			}
+
+			_, err := resume(time.Second)
+			requireOutcome(t, err, redlock.ErrNoQuorum)
+			require.Equal(t, guardPause, requireQuorumError(t, err).Pause)
+			_, left, _ := c.Node(0).Get(job)
+			require.Equal(t, time.Second, left, "or the next attempt would succeed")
+			_, err = resume(guardedTTL)
+			require.NoError(t, err, "an old master keeps this one for as long as it grants locks")
+
+			time.Sleep(guardPause)
+			k, err := resume(time.Second)
+			require.NoError(t, err)
+			time.Sleep(guardedTTL / 2)
+			require.NoError(t, k.Renew(t.Context()))
+			_, err = l.Resume(t.Context(), []string{job}, "a third token")
+			requireOutcome(t, err, redlock.ErrLost)
+		})
+	}
+}

@@ -1,4 +1,4 @@
-# What .ci/run does not cover: other servers, other versions of Go, and known vulnerabilities.
+# The job "everything" is .ci/run. The others add other servers, other versions of Go, and known vulnerabilities.
 name: CI
 on:
   push: {branches: [main]}
@@ -7,16 +7,16 @@ on:
 permissions: {contents: read}
 jobs:
   everything:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: {fetch-depth: 0} # the compatibility checks build released commits
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
       - run: sudo -E env "PATH=$PATH" .ci/run
   servers:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
       matrix:
@@ -30,9 +30,9 @@ jobs:
       REDLOCK_TEST_IMAGE: ${{ matrix.image }}
       REDLOCK_TEST_STRICT: "true" # a test fails if what it needs is missing
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: {fetch-depth: 0} # the compatibility checks build released commits
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
       - name: Install what the build and the tests need; the runner already has Chrome
         run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends libssl-dev haproxy nutcracker
@@ -45,11 +45,19 @@ jobs:
           test "$(command -v redis-server)" = "$RUNNER_TEMP/server/bin/redis-server"
           make test-integration
   library:
-    runs-on: ubuntu-latest
-    strategy: {matrix: {go: ["1.25", "1.26"]}}
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix: {go: ["1.25", stable]} # the oldest that the library supports, and the newest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version: "${{ matrix.go }}", check-latest: true} # govulncheck fails on an old patch release
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with: {go-version: "${{ matrix.go }}"}
       - run: make test-unit MODULES=.
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with: {go-version: stable, check-latest: true} # govulncheck also reports the faults of an older Go
       - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...

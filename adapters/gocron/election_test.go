@@ -95,11 +95,23 @@ func TestAJobThatIsDueDuringAHandoverIsLogged(t *testing.T) {
 	})
 }
 
+func TestAJobThatIsDueEarlyInADepartingLeadersHoldIsLogged(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		leader := s.leader(s.connect())
+		follower := s.elector(s.connect())
+		go func() { assert.NoError(t, leader.Close()) }()
+		time.Sleep(500 * time.Millisecond)
+		require.ErrorIs(t, follower.IsLeader(t.Context()), redlock.ErrTaken)
+		time.Sleep(5 * time.Second)
+		assert.Equal(t, []slog.Level{slog.LevelWarn}, s.logged())
+	})
+}
+
 func TestAJobThatThePredecessorRanIsNotLogged(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		leader := s.leader(s.connect())
 		follower := s.elector(s.connect())
-		time.Sleep(1900 * time.Millisecond) // The follower's clock is behind.
+		time.Sleep(10 * time.Millisecond) // The follower's scheduler is a little late.
 		require.ErrorIs(t, follower.IsLeader(t.Context()), redlock.ErrTaken)
 		require.NoError(t, leader.Close())
 		time.Sleep(time.Second)

@@ -46,6 +46,7 @@ var _ gocron.Elector = (*Elector)(nil)
 // A leader that steps down keeps the lock until minHold after the start of its last run, so that a
 // successor whose clock is behind does not repeat that run. Runs that are due meanwhile are
 // skipped, so keep it short: twice the largest difference between the clocks, and at least 500 ms.
+// The successor logs such a run, unless it was due within a moment of the last one.
 //
 // If its lock would not last for that long after a crash, the leader renews it as a run starts. A
 // crash before that renewal has arrived can cut the hold to two thirds.
@@ -158,15 +159,21 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 	return nil
 }
 
-// warnOfSkippedRun logs if this replica, which has just won, left a job to a leader that was gone. A
-// leader that had run the job would have kept the lock for the minimum hold, and the clocks differ by
-// half of that at most.
+// warnOfSkippedRun logs if this replica, which has just won, may have left a job to a leader that was
+// gone. A leader that had run the job would have kept the lock for the minimum hold after it. So a shorter
+// time since the job was due means that nobody has run it, or that our clock is behind by the difference.
 func (e *Elector) warnOfSkippedRun() {
+	const schedulerJitter = 20 * time.Millisecond // between replicas whose clocks agree
 	e.mu.Lock()
 	skipped := e.lastSkip
 	e.mu.Unlock()
-	if time.Since(skipped) < e.settings.minHold/2 {
-		e.settings.logger.Warn("job probably skipped on all replicas: it was due while the leader changed", "name", e.name, "due", skipped)
+	s := &e.settings
+	switch early := s.minHold - time.Since(skipped); {
+	case early > s.minHold/2: // The clocks differ by no more than that.
+		s.logger.Warn("job probably skipped on all replicas: it was due while the leader changed", "name", e.name, "due", skipped)
+	case early > schedulerJitter:
+		s.logger.Warn("job skipped on all replicas, unless this clock is behind the last leader's: it was due while the leader changed",
+			"name", e.name, "due", skipped, "unless_behind_by", early)
 	}
 }
 

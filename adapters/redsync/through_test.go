@@ -148,6 +148,26 @@ func TestAPoolThatDoesNotTellHowItConnectsServesMutexes(t *testing.T) {
 	}
 }
 
+// annotating puts text before the errors of scripts.
+type annotating struct{ goredislib.UniversalClient }
+
+func (c annotating) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *goredislib.Cmd {
+	cmd := c.UniversalClient.EvalSha(ctx, hash, keys, args...)
+	if err := cmd.Err(); err != nil {
+		cmd.SetErr(fmt.Errorf("redis evalsha: %w", err))
+	}
+	return cmd
+}
+
+func TestAWrappedClientMayAnnotateErrors(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		client := annotating{newClient(t, c, goredislib.Options{Addr: c.Addrs()[0]})}
+		ok, err := locked(t, newRedsyncOn(t, goredis.NewPool(client))).Unlock()
+		require.NoError(t, err)
+		require.True(t, ok)
+	})
+}
+
 func TestAWrappedClientMayChangeTheKeys(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
 		client := prefixing{newClient(t, c, goredislib.Options{Addr: c.Addrs()[0]}), "app:"}

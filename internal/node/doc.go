@@ -14,8 +14,8 @@
 // Without the failover guard, a poll that finds no majority waits a quarter of the node timeout for
 // more answers. Each Sentinel has one connection for questions and one for announcements. They are
 // replaced after 20 seconds of use or 10 idle ones, and so follow addresses that have been pointed
-// at another group. While a Sentinel's master is down they are replaced sooner, with backoff, because
-// a service name may lead to a better informed Sentinel next time.
+// at another group. While a Sentinel's master is down, or it knows too few peers, they are replaced
+// sooner, with backoff, because a service name may lead to a better informed Sentinel next time.
 //
 // # Clusters
 //

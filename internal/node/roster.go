@@ -71,6 +71,9 @@ type Entry struct {
 	Clock Reading
 	// DeniesAsking is set if an ACL of a cluster's master denies ASKING to this user.
 	DeniesAsking bool
+	// DownAfter is how long a Sentinel, or a master of a cluster, waits before it takes a silent master
+	// for down. It is 0 if that is unknown.
+	DownAfter time.Duration
 	// Vote is the same for witnesses that name the same masters. It is empty if the server is no
 	// witness, or may not be asked.
 	Vote  string

@@ -177,9 +177,11 @@ func (c rollCall) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) err
 		slices.Sort(e.Names)
 		e.Vote, e.Names = fmt.Sprint(slices.Compact(ids)), slices.Compact(e.Names)
 		if e.Role == AsMaster {
-			// Only a denial matters, so a proxy that hangs up at this command keeps its vote.
+			// A proxy that hangs up at these commands keeps its vote, and CONFIG is often denied.
 			_, err = conn.Do("ASKING")
 			e.DeniesAsking = refusal.Of(err) == refusal.Forbidden
+			setting, _ := redis.StringMap(conn.Do("CONFIG", "GET", "cluster-node-timeout"))
+			e.DownAfter = parseMilliseconds(setting["cluster-node-timeout"])
 		}
 		return nil
 	}

@@ -63,20 +63,20 @@ func parseInstances(reply []any) (instances []instance) {
 // same limit serves for the other roles, because a working link never misses that many.
 func unresponsive(server map[string]string) bool {
 	const pingValidity = 5 * time.Second
-	return hasFlag(server["flags"], "s_down") || olderThan(server["last-ok-ping-reply"], pingValidity)
+	return hasFlag(server["flags"], "s_down") || parseMilliseconds(server["last-ok-ping-reply"]) > pingValidity
 }
 
 // outOfTouch reports whether a Sentinel lacks the link to a replica, or the recent INFO, without
 // which it does not promote it (sentinelSelectSlave in Redis). The run id comes with the first INFO.
 func outOfTouch(replica map[string]string) bool {
 	const infoValidity = 30 * time.Second
-	return hasFlag(replica["flags"], "disconnected") || replica["runid"] == "" || olderThan(replica["info-refresh"], infoValidity)
+	return hasFlag(replica["flags"], "disconnected") || replica["runid"] == "" || parseMilliseconds(replica["info-refresh"]) > infoValidity
 }
 
-// olderThan compares an age in milliseconds with a limit. A missing age is no evidence of a fault.
-func olderThan(milliseconds string, limit time.Duration) bool {
-	age, _ := strconv.ParseInt(milliseconds, 10, 64)
-	return age > limit.Milliseconds()
+// parseMilliseconds returns 0 for a missing or malformed number, which is no evidence of a fault.
+func parseMilliseconds(text string) time.Duration {
+	n, _ := strconv.ParseUint(text, 10, 40)    // A larger one is cut to 34 years.
+	return time.Duration(n) * time.Millisecond //nolint:gosec // It has 40 bits.
 }
 
 func hasFlag(flags, flag string) bool { return slices.Contains(strings.Split(flags, ","), flag) }

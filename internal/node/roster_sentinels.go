@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -24,6 +25,7 @@ type statement struct {
 	flagsMaster     bool // it takes the master for down
 	missesMaster    bool // it gets no valid reply from the master, even if it has not flagged it yet
 	tilted          bool
+	downAfter       time.Duration
 	peers, replicas []instance
 	replicaCount    int   // includes the replicas that it does not list
 	hidden          error // why it has not listed the replicas
@@ -242,7 +244,7 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 		case announced && said.ID != "" && said.ID != e.ID:
 			return errImpostor
 		}
-		e.ID = cmp.Or(said.ID, e.ID)
+		e.ID, e.DownAfter = cmp.Or(said.ID, e.ID), said.downAfter
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.said[e.Endpoint] = said
@@ -265,6 +267,7 @@ func hear(conn redis.Conn, name string) (said statement, err error) {
 		return said, err
 	}
 	said.flagsMaster, said.missesMaster = hasFlag(master["flags"], "s_down"), unresponsive(master)
+	said.downAfter = parseMilliseconds(master["down-after-milliseconds"])
 	said.replicaCount, _ = strconv.Atoi(master["num-slaves"]) // Without the count, the list stands alone.
 	peers, err := redis.Values(conn.Do("SENTINEL", "SENTINELS", name))
 	if err != nil && !refused(err) {

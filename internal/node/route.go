@@ -169,7 +169,7 @@ func (c *routed) planRetry(result *pool.Result) bool {
 		return result.Sent == pool.Never && c.retries <= maxRetries && n.owner(slot) != c.server
 	}
 	kind := refusal.Of(result.Err)
-	if kind == refusal.Ask && n.elections != nil && c.call.Script.SetsKeys() {
+	if kind == refusal.Ask && n.elections != nil && c.call.Script.MeetsPause() {
 		kind = refusal.TryAgain // Under the failover guard only the slot's owner may grant, or begin a pause.
 	}
 	switch kind {

@@ -21,9 +21,9 @@ const (
 	redialAfter = 20 * time.Second
 	// redialIdle is the time without a question after which a router may have forgotten it.
 	redialIdle = 10 * time.Second
-	// redialDown is how soon it is replaced if the Sentinel's master is down, before backoff. The address
-	// may be that of a service, which leads to a better informed Sentinel next time.
-	redialDown = 500 * time.Millisecond
+	// redialUnhelpful is how soon it is replaced, before backoff, if the Sentinel's master is down or it
+	// knows too few peers. The address may be that of a service, which leads to another Sentinel next time.
+	redialUnhelpful = 500 * time.Millisecond
 )
 
 // sentinel speaks to one Sentinel of a group.
@@ -33,11 +33,11 @@ type sentinel struct {
 	endpoint string
 	server   *pool.Pool // only opens connections
 
-	masterDown atomic.Bool // in the latest answer
+	unhelpful atomic.Bool // by the latest answer; see redialUnhelpful
 
 	// Only redial uses these.
 	askedAt, dialledAt time.Duration
-	downPause          time.Duration               // the age at which a line is replaced while the master is down
+	unhelpfulAge       time.Duration               // the age at which a line is replaced while its Sentinel is unhelpful
 	redialled          chan *line[topology.Report] // gets the replacement, or nil; nil unless one is being dialled
 }
 
@@ -50,21 +50,21 @@ func (g *group) newSentinel(endpoint string, server *pool.Pool) *sentinel {
 // askForMaster has another goroutine call tell with the Sentinel's report.
 func (s *sentinel) askForMaster(tell func(topology.Report)) {
 	s.ask(func(r topology.Report, err error) {
-		if s.masterDown.Store(r.MasterDown); err != nil {
+		if s.unhelpful.Store(r.MasterDown || !r.Informed()); err != nil {
 			r = topology.Report{Err: fmt.Errorf("asking Sentinel %s: %w", s.endpoint, explained(err)), Permanent: pool.Permanent(err)}
 		}
 		tell(r)
 	})
 }
 
-// redial replaces a line that is old, has been idle, or leads to a Sentinel whose master is down. One
+// redial replaces a line that is old, has been idle, or leads to an unhelpful Sentinel. One
 // that works stays until its replacement is ready, so a resolver that fails costs no answer.
 func (s *sentinel) redial() {
 	now, maxAge := s.clock.Elapsed(), redialAfter
-	if s.masterDown.Load() {
-		maxAge = min(s.downPause, maxAge)
+	if s.unhelpful.Load() {
+		maxAge = min(s.unhelpfulAge, maxAge)
 	} else {
-		s.downPause = redialDown
+		s.unhelpfulAge = redialUnhelpful
 	}
 	if s.line == nil {
 		s.dialledAt = now // The question opens one.
@@ -72,7 +72,7 @@ func (s *sentinel) redial() {
 	due := now >= min(s.dialledAt+maxAge, s.askedAt+redialIdle)
 	if s.askedAt = now; due && s.line != nil && s.redialled == nil {
 		redialled, done := make(chan *line[topology.Report], 1), make(chan struct{})
-		s.dialledAt, s.downPause, s.redialled = now, min(2*s.downPause, redialAfter), redialled
+		s.dialledAt, s.unhelpfulAge, s.redialled = now, min(2*s.unhelpfulAge, redialAfter), redialled
 		s.spawn(func() {
 			defer close(done)
 			next, _ := s.open(s.ctx) // The next redial tries again.

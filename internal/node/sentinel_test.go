@@ -163,11 +163,17 @@ func TestSlowSentinelsKeepTheirConnectionsAndCostOnePollAtMost(t *testing.T) {
 	})
 }
 
-func TestASentinelWhoseMasterIsDownIsDialledAgainWithBackoff(t *testing.T) {
+func TestAnUnhelpfulSentinelIsDialledAgainWithBackoff(t *testing.T) {
 	t.Parallel()
+	t.Run("its master is down", func(t *testing.T) { testUnhelpfulSentinels(t, "$5\r\nflags\r\n$6\r\ns_down\r\n") })
+	t.Run("it knows no peers", func(t *testing.T) { testUnhelpfulSentinels(t, "$6\r\nquorum\r\n$1\r\n2\r\n") })
+}
+
+// testUnhelpfulSentinels begins with Sentinels whose master has one more field.
+func testUnhelpfulSentinels(t *testing.T, field string) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		down := strings.Replace(names("gone", 0), "*2\r\n", "*4\r\n$5\r\nflags\r\n$6\r\ns_down\r\n", 1)
-		replies := slices.Repeat([]string{down}, 3)
+		replies := slices.Repeat([]string{strings.Replace(names("gone", 0), "*2\r\n", "*4\r\n"+field, 1)}, 3)
 		f := fake(t, 0, replies...)
 		pollFor := func(d time.Duration) (master string) {
 			for began := time.Now(); time.Since(began) < d; time.Sleep(100 * time.Millisecond) {

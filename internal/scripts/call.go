@@ -22,8 +22,9 @@ type Call struct {
 	// that is forbidden, or absent while its slot moves, makes a server refuse the whole script.
 	Bare *Call
 
-	keys int    // how many of Args are keys
-	few  [8]any // what Args points to, unless there are more
+	keys    int    // how many of Args are keys
+	resumes bool   // it comes from [Resume]
+	few     [8]any // what Args points to, unless there are more
 }
 
 // Effect is what a call may do for its token.
@@ -39,6 +40,9 @@ const (
 
 // SetsKeys reports whether the call can set a key that is free.
 func (c *Call) SetsKeys() bool { return c.Effect == Grants || c.Effect == Restores }
+
+// MeetsPause reports whether the call looks for a pause under the failover guard, and so may begin one.
+func (c *Call) MeetsPause() bool { return c.SetsKeys() || c.resumes }
 
 // renews reports whether the call is a renewal or a check.
 func (c *Call) renews() bool { return c.Script == renew || c.Script == reshare }
@@ -69,6 +73,18 @@ func Acquire(keys []string, token string, ttl time.Duration, fencing Fencing) *C
 // AcquireAgain is [Acquire] for a token that holds all keys already. It cannot bring back keys that were released.
 func AcquireAgain(keys []string, token string, ttl time.Duration, fencing Fencing) *Call {
 	return acquireOnly(Prolongs, "again", keys, token, ttl, fencing)
+}
+
+// Resume takes over keys that hold the token. It has the replies of [AcquireAgain] with fencing, and
+// otherwise those of [Renew]. Only [Guard.Protect] treats it differently.
+func Resume(keys []string, token string, ttl time.Duration, fencing Fencing) *Call {
+	plain := Renew(keys, token, ttl, fencing)
+	if fencing.Least != 0 {
+		plain = AcquireAgain(keys, token, ttl, fencing)
+	}
+	call := *plain
+	call.resumes, call.Bare = true, plain // That one needs none of the guard's keys.
+	return &call
 }
 
 // Refill is [Acquire] for a node that has lost the keys of a lock that a quorum has just renewed.

@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,18 +31,23 @@ func (g Guard) Protect(c *Call) *Call {
 	if ttl > 0 {
 		ttl += milliseconds(g.Linger)
 	}
-	if c.SetsKeys() {
-		marker := g.marker()
-		p.Script, p.keys, p.Size = c.Script.guarded, c.keys+1, c.Size+len(marker)+3*argSize
-		p.setArgs(keys, []any{marker, token, ttl}, rest, []any{milliseconds(g.Pause), noTerm})
+	if !c.SetsKeys() {
+		// A key that only lingers cannot be prolonged: an old master may be about to drop its copy.
+		if len(rest) == 0 {
+			rest = []any{""} // no fencing
+		}
+		rest, p.Size = append(slices.Clip(rest), milliseconds(g.Linger)), p.Size+2*argSize
+	}
+	if !c.MeetsPause() {
+		p.setArgs(keys, []any{token, ttl}, rest)
 		return &p
 	}
-	// A key that only lingers cannot be prolonged: an old master may be about to drop its copy.
-	if len(rest) == 0 {
-		rest = []any{""} // no fencing
+	marker := g.marker()
+	if p.Script = c.Script.guarded; c.resumes {
+		p.Script = c.Script.resumed
 	}
-	p.Size += 2 * argSize
-	p.setArgs(keys, []any{token, ttl}, rest, []any{milliseconds(g.Linger)})
+	p.keys, p.Size = c.keys+1, p.Size+len(marker)+3*argSize
+	p.setArgs(keys, []any{marker, token, ttl}, rest, []any{milliseconds(g.Pause), noTerm})
 	return &p
 }
 

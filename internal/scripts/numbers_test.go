@@ -18,7 +18,7 @@ func TestScriptsPassIntegersAsStrings(t *testing.T) {
 		integer = regexp.MustCompile(`(?:'P?X'|'EX'|'(?:P?EXPIRE(?:AT)?|(?:IN|DE)CRBY|P?SETEX)', [^,]+|'LIMIT', 0), ([\w.]+[(\[]?)`)
 		safe    = regexp.MustCompile(`^(ARGV\[|decimal\(|string\.format\(|\d{1,8})$`)
 		// These variables hold an argument or a piece of a string, unconverted.
-		strings = map[string][]string{"release": {"rest"}, "renew": {"ttl"}, "permits": {"needs"}}
+		strings = map[string][]string{"release": {"rest"}, "renew": {"ttl"}, "guard_resume_renew": {"ttl"}, "permits": {"needs"}}
 	)
 	found := 0
 	for _, script := range scripts.All() {

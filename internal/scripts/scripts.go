@@ -18,13 +18,15 @@ type Script struct {
 	Index  int    // its position in All
 
 	guarded *Script // what replaces it under the failover guard, if anything does
+	resumed *Script // the same for a call of [Resume]
 	isGuard bool    // it is such a replacement
+	rare    bool    // it is not worth loading on each connection
 }
 
 // Needed reports whether a Locker with or without the failover guard commonly calls the script.
 func (s *Script) Needed(guard bool) bool {
 	if guard {
-		return s.guarded == nil
+		return s.guarded == nil && !s.rare
 	}
 	return !s.isGuard
 }
@@ -36,7 +38,7 @@ func (s *Script) CanSetKeys() bool { return s.guarded != nil || s.isGuard }
 var files embed.FS
 
 // Count is the number of scripts.
-const Count = 15
+const Count = 17
 
 var (
 	all []*Script
@@ -56,6 +58,8 @@ var (
 	reshare   = load("deny", "readers", "reshare")
 	unshare   = load("call", "readers", "unshare")
 	turns     = load("turns")
+	_         = renew.resumedUnderGuard()
+	_         = acquire.resumedUnderGuard()
 )
 
 // Comments and indentation stay here: each connection loads the scripts.
@@ -84,12 +88,22 @@ func load(names ...string) *Script {
 	return s
 }
 
-// underGuard makes the script that runs guard.lua, then a file that handles a pause, and then s.
-func (s *Script) underGuard(name, onPause string) *Script {
+// behindGuard makes the script that runs guard.lua, then a file that handles a pause, and then s.
+func (s *Script) behindGuard(name, onPause string) *Script {
 	g := load("guard", onPause)
 	g.Name, g.Source, g.isGuard = name, g.Source+s.Source, true
-	s.guarded = g
 	return g
+}
+
+func (s *Script) underGuard(name, onPause string) *Script {
+	s.guarded = s.behindGuard(name, onPause)
+	return s.guarded
+}
+
+func (s *Script) resumedUnderGuard() *Script {
+	s.resumed = s.behindGuard("guard_resume_"+s.Name, "guard_resume")
+	s.resumed.rare = true
+	return s.resumed
 }
 
 // These surround the source of a script that must have no effect on a replica.

@@ -8,10 +8,6 @@ import (
 	"slices"
 )
 
-// smallestGroup is the least number of Sentinels that Redis advises. One that knows so many is not
-// taken for reset, because operators also set a quorum out of reach to suspend failovers.
-const smallestGroup = 3
-
 // count is the votes of a poll.
 type count struct {
 	claims []Claim // one for each Sentinel that has answered
@@ -31,7 +27,7 @@ func (p *Poll) count() (c count) {
 	informed, quorum := false, 0
 	for _, endpoint := range slices.Sorted(maps.Keys(p.answers)) {
 		r := p.answers[endpoint]
-		if r.Err != nil {
+		if r.Err != nil || p.isOutsider(r) {
 			continue
 		}
 		if voter := voterOf(endpoint, r); !voters[voter] {
@@ -43,7 +39,7 @@ func (p *Poll) count() (c count) {
 			ids[peer.ID] = true
 		}
 		c.size, quorum = max(c.size, 1+r.Others), max(quorum, r.Quorum)
-		informed = informed || 1+r.Others >= min(r.Quorum, smallestGroup)
+		informed = informed || r.Informed()
 	}
 	delete(ids, "")
 	c.size = max(c.size, len(ids), len(listed), len(voters))
@@ -52,6 +48,23 @@ func (p *Poll) count() (c count) {
 		c.needed = max(c.needed, quorum)
 	}
 	return c
+}
+
+// isOutsider reports whether a Sentinel has not joined the group yet: it is not informed, and no informed
+// witness has it among its peers. It counts as if it had not answered, which any Sentinel may fail to do.
+func (p *Poll) isOutsider(r Report) (outsider bool) {
+	if r.Informed() || r.ID == "" {
+		return false
+	}
+	for _, witness := range p.answers {
+		if witness.Informed() && len(witness.Peers) > 0 {
+			if slices.ContainsFunc(witness.Peers, func(peer Peer) bool { return peer.ID == r.ID }) {
+				return false
+			}
+			outsider = true
+		}
+	}
+	return outsider
 }
 
 // voterOf is the same for all addresses of a Sentinel, if that tells who it is.

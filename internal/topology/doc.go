@@ -14,9 +14,10 @@
 //   - One vote. A Sentinel has one vote under all its addresses. At an announced address it must
 //     show the id under which it was announced.
 //   - Reset. A Sentinel that knows fewer Sentinels than its quorum has forgotten some. If only such
-//     witnesses have answered, the votes must reach that quorum, too.
-//   - URL first. Sentinels from earlier polls are asked only if no listed one answers, so that a
-//     group which was set up anew is followed.
+//     witnesses have answered, the votes must reach that quorum, too. If the other witnesses do not
+//     know it either, it is not in the group yet.
+//   - URL first. Sentinels from earlier polls are asked only if no listed one answers that knows
+//     its group, so that a group which was set up anew is followed.
 //   - Identity. Two Sentinels name the same server if they give the same address or the same run id.
 //     A server is refused if it has another run id, and was running when they read theirs.
 //   - Vouching. A majority that gives a server's run id and an IP address spares the failover guard

@@ -21,6 +21,14 @@ type Report struct {
 	Permanent bool  // Err lasts until a configuration is changed
 }
 
+// smallestGroup is the least number of Sentinels that Redis advises. One that knows so many is not
+// taken for reset, because operators also set a quorum out of reach to suspend failovers.
+const smallestGroup = 3
+
+// Informed reports whether the Sentinel has answered, and knows enough others for its quorum. One that
+// does not has just been started or reset.
+func (r Report) Informed() bool { return r.Err == nil && 1+r.Others >= min(r.Quorum, smallestGroup) }
+
 // A Peer is a Sentinel as another one announces it.
 type Peer struct {
 	ID       string

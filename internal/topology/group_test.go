@@ -117,23 +117,26 @@ func TestTheRulesOfAPoll(t *testing.T) {
 		want   string // the master
 		err    string
 	}{
-		"a majority beats a higher epoch":         {all, guarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster), "c:1": c(oldMaster)}, "old:1", ""},
-		"also without the guard":                  {all, unguarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster), "c:1": c(oldMaster)}, "old:1", ""},
-		"a majority that only answers is none":    {all, guarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster)}, "", "1 of 3"},
-		"without the guard, the epoch decides":    {all, unguarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster)}, "new:1", ""},
-		"equal epochs decide nothing":             {all, unguarded, answers{"a:1": a(oldMaster), "b:1": b(topology.Claim{Endpoint: "x:1", Epoch: 1})}, "", "different masters"},
-		"unlisted Sentinels outvote a listed one": {one, guarded, answers{"a:1": a(oldMaster), "b:1": b(newMaster), "c:1": c(newMaster)}, "new:1", ""},
-		"dead Sentinels count":                    {one, guarded, answers{"a:1": a(oldMaster), "b:1": dead, "c:1": dead}, "", "SENTINEL RESET"},
-		"two addresses are one vote":              {[]string{"a:1", "alias:1"}, guarded, answers{"a:1": a(oldMaster), "alias:1": a(oldMaster)}, "", "1 of 3"},
-		"also before Redis 6.2":                   {[]string{"a:1", "alias:1"}, guarded, answers{"a:1": redis6, "alias:1": redis6}, "", "1 of 3"},
-		"a reused address has no vote":            {one, guarded, answers{"a:1": a(oldMaster), "b:1": says("x", oldMaster)}, "", "another group"},
-		"nor has an unlisted one without an id":   {one, guarded, answers{"a:1": a(oldMaster), "b:1": anonymous}, "", "SENTINEL MYID"},
-		"the least ACL serves a whole list":       {all, guarded, answers{"a:1": documentedACL, "b:1": documentedACL}, "old:1", ""},
-		"but not a part of it":                    {one, guarded, answers{"a:1": documentedACL}, "", "list all Sentinels"},
-		"a reset Sentinel is no group":            {one, guarded, answers{"a:1": says("a", oldMaster)}, "", "fewer Sentinels than their quorum"},
-		"a new Sentinel enlarges the group":       {[]string{"a:1", "d:1"}, guarded, answers{"a:1": a(oldMaster), "d:1": says("d", oldMaster)}, "", "2 of 4"},
-		"a quorum out of reach stops no locks":    {all, guarded, answers{"a:1": suspended, "b:1": b(oldMaster)}, "old:1", ""},
-		"a group may have one Sentinel":           {one, guarded, answers{"a:1": {ID: "a", Master: oldMaster, Quorum: 1}}, "old:1", ""},
+		"a majority beats a higher epoch":                {all, guarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster), "c:1": c(oldMaster)}, "old:1", ""},
+		"also without the guard":                         {all, unguarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster), "c:1": c(oldMaster)}, "old:1", ""},
+		"a majority that only answers is none":           {all, guarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster)}, "", "1 of 3"},
+		"without the guard, the epoch decides":           {all, unguarded, answers{"a:1": a(newMaster), "b:1": b(oldMaster)}, "new:1", ""},
+		"equal epochs decide nothing":                    {all, unguarded, answers{"a:1": a(oldMaster), "b:1": b(topology.Claim{Endpoint: "x:1", Epoch: 1})}, "", "different masters"},
+		"unlisted Sentinels outvote a listed one":        {one, guarded, answers{"a:1": a(oldMaster), "b:1": b(newMaster), "c:1": c(newMaster)}, "new:1", ""},
+		"dead Sentinels count":                           {one, guarded, answers{"a:1": a(oldMaster), "b:1": dead, "c:1": dead}, "", "SENTINEL RESET"},
+		"two addresses are one vote":                     {[]string{"a:1", "alias:1"}, guarded, answers{"a:1": a(oldMaster), "alias:1": a(oldMaster)}, "", "1 of 3"},
+		"also before Redis 6.2":                          {[]string{"a:1", "alias:1"}, guarded, answers{"a:1": redis6, "alias:1": redis6}, "", "1 of 3"},
+		"a reused address has no vote":                   {one, guarded, answers{"a:1": a(oldMaster), "b:1": says("x", oldMaster)}, "", "another group"},
+		"nor has an unlisted one without an id":          {one, guarded, answers{"a:1": a(oldMaster), "b:1": anonymous}, "", "SENTINEL MYID"},
+		"the least ACL serves a whole list":              {all, guarded, answers{"a:1": documentedACL, "b:1": documentedACL}, "old:1", ""},
+		"but not a part of it":                           {one, guarded, answers{"a:1": documentedACL}, "", "list all Sentinels"},
+		"a reset Sentinel is no group":                   {one, guarded, answers{"a:1": says("a", oldMaster)}, "", "fewer Sentinels than their quorum"},
+		"a new Sentinel enlarges the group":              {[]string{"a:1", "d:1"}, guarded, answers{"a:1": a(oldMaster), "d:1": says("d", oldMaster, "a")}, "", "2 of 4"},
+		"one that knows nobody has no vote":              {[]string{"a:1", "d:1"}, guarded, answers{"a:1": a(oldMaster), "d:1": says("d", oldMaster)}, "", "1 of 3"},
+		"nor is it in the way":                           {[]string{"a:1", "b:1", "d:1"}, guarded, answers{"a:1": a(oldMaster), "b:1": b(oldMaster), "d:1": says("d", newMaster)}, "old:1", ""},
+		"a reset Sentinel that others know has its vote": {all, guarded, answers{"a:1": a(oldMaster), "b:1": says("b", oldMaster)}, "old:1", ""},
+		"a quorum out of reach stops no locks":           {all, guarded, answers{"a:1": suspended, "b:1": b(oldMaster)}, "old:1", ""},
+		"a group may have one Sentinel":                  {one, guarded, answers{"a:1": {ID: "a", Master: oldMaster, Quorum: 1}}, "old:1", ""},
 		"the guard adds up no votes of different epochs": {all, guarded, answers{
 			"a:1": a(oldMaster), "b:1": b(topology.Claim{Endpoint: "old:1", Epoch: 3}),
 		}, "", "different config epochs"},
@@ -276,6 +279,20 @@ func TestOnlyTheLastMajorityIsAskedWhileItAgrees(t *testing.T) {
 			assert.Equal(t, test.asked, o.asked, name)
 			assert.Equal(t, test.took, o.took, name)
 			assert.Equal(t, test.next, poll(g, test.said, first).asked, name)
+		}
+	}
+}
+
+func TestKnownSentinelsStandInForABlankOneAtTheListedAddress(t *testing.T) {
+	a, b, c := says("a", oldMaster, "b", "c"), says("b", oldMaster, "a", "c"), says("c", oldMaster, "a", "b")
+	blank := says("new", topology.Claim{Endpoint: "placeholder:1"})
+	for _, guard := range []bool{guarded, unguarded} {
+		g := topology.NewGroup([]string{"service:1"}, guard, patience)
+		require.NoError(t, poll(g, answers{"service:1": c, "a:1": a, "b:1": b}, first).err)
+		for range 3 {
+			o := poll(g, answers{"service:1": blank, "a:1": a, "b:1": b, "c:1": dead}, first)
+			require.Equal(t, oldMaster.Endpoint, o.endpoint())
+			require.Zero(t, o.took)
 		}
 	}
 }

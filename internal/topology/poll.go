@@ -19,7 +19,7 @@ type Poll struct {
 	answers   map[string]Report
 	announced []Peer        // in the answers, and those remembered ones that have been asked
 	deadline  time.Duration // of the patience, which starts again with the first claim
-	claimed   bool          // a Sentinel has named a master
+	claimed   bool          // an informed Sentinel has named a master
 
 	// Only these Sentinels are asked, until they have answered or it is widenAt. Then it is nil.
 	first   []string
@@ -53,7 +53,7 @@ func (p *Poll) Add(endpoint string, r Report, now time.Duration) {
 	for _, peer := range r.Peers {
 		p.announced = appendPeers(p.announced, Peer{peer.ID, seenFrom(endpoint, peer.Endpoint)}, peer)
 	}
-	if r.Err == nil && !p.claimed {
+	if r.Informed() && !p.claimed {
 		p.claimed, p.deadline = true, now+p.group.patience
 	}
 	p.group.remember(p.announced)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
@@ -43,6 +44,7 @@ const checkPrefix = "redlock-check-"
 //	witness      its Sentinels, or the members of its cluster, reply, name the same master and are enough for a failover;
 //	             the Sentinels reach each other and the master, and are not in TILT mode
 //	replica      behind Sentinels or in a cluster, each master has a replica; each replica works, and the Sentinels reach it
+//	failover     with a guard, they begin a failover before a held lock with the longest TTL can expire
 //	members      Check can reach and may ask all these servers
 //
 // For "holders", Check reads up to four pages of SCAN on each node, which cover about 1,000 keys, and
@@ -126,7 +128,9 @@ func (a *Admin) examine(ctx context.Context, name string) [][]*server {
 // crewOf asks the Sentinels, replicas and cluster members behind the servers of one node.
 func (a *Admin) crewOf(ctx context.Context, servers []*server) *crew {
 	n := servers[max(0, slices.IndexFunc(servers, (*server).visible))]
-	return newCrew(n.node.Name(), a.locker.Roster(ctx, n.node, n.pool, n.info), n.guarded())
+	c := newCrew(n.node.Name(), a.locker.Roster(ctx, n.node, n.pool, n.info), n.guarded())
+	c.longestTTL = cmp.Or(a.locker.Node.FailoverGuard, a.locker.Node.RestartGuard)
+	return c
 }
 
 // newReport judges what Check has gathered by now. The first exam is that of the current list, and

@@ -97,6 +97,7 @@ func advise(v *Verdict, servers []*server, findings []Finding) advice {
 		first(func(f Finding) bool { return f.What == "replica" }),
 		first(func(f Finding) bool { return f.What == "witness" }),
 		spare,
+		first(func(f Finding) bool { return f.What == "failover" }),
 	)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -14,9 +15,10 @@ import (
 // crew is a node's roster, with the state of each entry. Its methods do no I/O.
 type crew struct {
 	node.Roster
-	node    string
-	guarded bool
-	members []Member // one for each entry
+	node       string
+	guarded    bool
+	longestTTL time.Duration // that the guards allow; 0 without a guard
+	members    []Member      // one for each entry
 }
 
 func newCrew(name string, r node.Roster, guarded bool) *crew {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // takeoverSkew is by how much clocks may differ between servers that take over keys from each other.
@@ -17,7 +18,7 @@ const takeoverSkew = 250 * time.Millisecond
 func (c *crew) findings() (found []Finding) {
 	for _, f := range []Finding{
 		c.witnessFinding(), c.electionFinding(), c.linkFinding(), c.tiltFinding(), c.suspectedReplicaFinding(), c.successorFinding(),
-		c.replicaFinding(), c.evictionFinding(), c.askingFinding(), c.clockFinding(), c.unknownFinding(),
+		c.replicaFinding(), c.evictionFinding(), c.askingFinding(), c.clockFinding(), c.delayFinding(), c.unknownFinding(),
 	} {
 		if f.Seen != "" {
 			f.Node = c.node
@@ -224,6 +225,35 @@ func (c *crew) clockFinding() Finding {
 				f.Seen = oneLine(fmt.Sprintf("the clock of %s is at least %v ahead of that of %s", ahead.Endpoint, skew.Truncate(time.Millisecond), behind.Endpoint))
 			}
 		}
+	}
+	return f
+}
+
+// A held lock survives an outage of N if its TTL is 2.5 × N plus a second; see docs/guide.md.
+func ttlToSurvive(outage time.Duration) time.Duration { return outage*5/2 + time.Second }
+func survivedOutage(ttl time.Duration) time.Duration  { return max(ttl-time.Second, 0) * 2 / 5 }
+
+// delayFinding reports witnesses that begin a failover only after held locks have expired. No TTL is
+// longer than the guard.
+func (c *crew) delayFinding() Finding {
+	const election = 2 * time.Second // from when a master counts as down until clients reach its successor
+	var wait time.Duration
+	for i := range c.Entries {
+		wait = max(wait, c.Entries[i].DownAfter)
+	}
+	witnesses, setting := "Sentinels", "down-after-milliseconds on each Sentinel"
+	if c.Overseer == node.ByCluster {
+		witnesses, setting = "members", "cluster-node-timeout on each member"
+	}
+	f := Finding{
+		Level: LevelWarning, Kind: FindingDegraded, What: "failover",
+		Endangers: "held locks: if a master crashes or hangs, they can expire before a replica takes over",
+		Fix:       fmt.Sprintf("lower %s, or raise the TTL and the guard to %v", setting, refusal.RoundUp(ttlToSurvive(wait+election))),
+	}
+	survived, hasSuccessor := survivedOutage(c.longestTTL), slices.ContainsFunc(c.Entries, func(e node.Entry) bool { return c.isSuccessor(&e) })
+	if c.longestTTL > 0 && wait > survived && hasSuccessor {
+		f.Seen = fmt.Sprintf("the %s wait %v before a failover, but with a guard of %v a held lock survives an outage of %v",
+			witnesses, wait, c.longestTTL, survived.Truncate(100*time.Millisecond))
 	}
 	return f
 }

@@ -82,6 +82,11 @@ func TestCheckSeesAWholeSentinelGroup(t *testing.T) {
 	}
 	assert.Equal(t, "redlock.WithFailoverGuard(10*time.Second)", s.Verdict.AdviceGo)
 
+	assert.NotContains(t, s.seen, "failover", "without a guard, the TTLs are unknown")
+	assert.NotContains(t, look(t, url(at...), redlock.WithFailoverGuard(6*time.Second)).seen, "failover")
+	assert.Equal(t, "the Sentinels wait 2s before a failover, but with a guard of 5s a held lock survives an outage of 1.6s",
+		look(t, url(at...), redlock.WithFailoverGuard(5*time.Second)).seen["failover"])
+
 	s = look(t, strings.Join(at, ","))
 	assert.Equal(t, "--nodes 'redis+sentinel://"+strings.Join(at, ",")+"/locks' --failover-guard 10s", s.Verdict.AdviceFlags)
 
@@ -291,6 +296,10 @@ func TestCheckSeesAClusterOfOneShard(t *testing.T) {
 	assert.Contains(t, s.seen["witness"], "the cluster has 1")
 	assert.Equal(t, admin.SurvivalNo, s.Verdict.NodeLoss)
 	assert.NotContains(t, s.seen, "slots")
+	assert.NotContains(t, s.seen, "failover")
+
+	order(t, shard.Master, "CONFIG SET cluster-node-timeout 30000")
+	assert.Contains(t, look(t, url, opts...).seen["failover"], "the members wait 30s before a failover")
 
 	order(t, shard.Master, "ACL SETUSER default -asking")
 	assert.Equal(t, "ASKING is denied by the master "+shard.Master.Addr(), look(t, url, opts...).seen["slots"])

@@ -1,4 +1,4 @@
--- guard: the failover guard, which runs before acquire or share.
+-- guard: the failover guard, which runs before acquire, share, or a script that takes a lock over.
 --
 -- KEYS  those of that script, then the marker, then (with a term) the key of the term
 -- ARGV  those of that script, then the length of the pause in ms, then the term or ''

@@ -206,7 +206,11 @@ func (p *pair) call() {
 	case 2, 3:
 		call = scripts.Acquire(keys, token, p.ttl(), scripts.Fencing{Least: number, TTL: p.ttl()})
 	case 4, 5:
-		call = scripts.Renew(keys, token, p.ttl(), scripts.Fencing{Least: r.Int64N(2), TTL: p.ttl()})
+		renew := scripts.Renew
+		if r.IntN(3) == 0 {
+			renew = scripts.Resume
+		}
+		call = renew(keys, token, p.ttl(), scripts.Fencing{Least: r.Int64N(2), TTL: p.ttl()})
 	case 6:
 		call = scripts.Release(keys, token, 0)
 		if r.IntN(2) == 0 {

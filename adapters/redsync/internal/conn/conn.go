@@ -52,7 +52,7 @@ func (c Conn) Eval(script *driver.Script, keysAndArgs ...any) (any, error) {
 	}
 	args = append(args, keysAndArgs...)
 	reply, err := c.do("EVALSHA", args...)
-	if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT ") {
+	if err != nil && strings.Contains(err.Error(), "NOSCRIPT ") { // A hook or a wrapper may have put text before it.
 		args[0] = script.Src
 		reply, err = c.do("EVAL", args...)
 	}
