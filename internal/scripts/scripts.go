@@ -58,9 +58,14 @@ var (
 	reshare   = load("deny", "readers", "reshare")
 	unshare   = load("call", "readers", "unshare")
 	turns     = load("turns")
-	_         = renew.resumedUnderGuard()
-	_         = acquire.resumedUnderGuard()
 )
+
+func init() {
+	for _, s := range []*Script{renew, acquire} {
+		s.resumed = s.behindGuard("guard_resume_"+s.Name, "guard_resume")
+		s.resumed.rare = true
+	}
+}
 
 // Comments and indentation stay here: each connection loads the scripts.
 var layout = regexp.MustCompile(`(?m)^ *(--.*)?\n|^ +| -- .*`)
@@ -98,12 +103,6 @@ func (s *Script) behindGuard(name, onPause string) *Script {
 func (s *Script) underGuard(name, onPause string) *Script {
 	s.guarded = s.behindGuard(name, onPause)
 	return s.guarded
-}
-
-func (s *Script) resumedUnderGuard() *Script {
-	s.resumed = s.behindGuard("guard_resume_"+s.Name, "guard_resume")
-	s.resumed.rare = true
-	return s.resumed
 }
 
 // These surround the source of a script that must have no effect on a replica.

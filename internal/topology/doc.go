@@ -23,7 +23,7 @@
 //   - Vouching. A majority that gives a server's run id and an IP address spares the failover guard
 //     a new connection.
 //   - Economy. If listed Sentinels have decided the last poll, they are asked first. The others are
-//     asked only if these fail, disagree or are slow.
+//     asked only if these fail, disagree or are slow, and every 20 seconds.
 //
 // The rules for a [Cluster] are:
 //

@@ -46,7 +46,8 @@ type Group struct {
 	idAt   map[string]string // who has given the latest answer from an endpoint, if it has told
 	failed map[string]bool   // the latest question to an endpoint has failed
 
-	lastMajority []string // the listed Sentinels that have decided the latest poll; nil if they did not suffice
+	lastMajority []string      // the listed Sentinels that have decided the latest poll; nil if they did not suffice
+	askedAllAt   time.Duration // when the latest poll began that did not prefer them
 }
 
 // NewGroup returns the group of the listed Sentinels. Under the failover guard, nothing less than a

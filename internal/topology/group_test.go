@@ -279,6 +279,7 @@ func TestOnlyTheLastMajorityIsAskedWhileItAgrees(t *testing.T) {
 			assert.Equal(t, test.asked, o.asked, name)
 			assert.Equal(t, test.took, o.took, name)
 			assert.Equal(t, test.next, poll(g, test.said, first).asked, name)
+			assert.Equal(t, all, g.Poll(20*time.Second).Next(20*time.Second).Ask, name)
 		}
 	}
 }

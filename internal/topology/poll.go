@@ -33,8 +33,15 @@ type Step struct {
 	Done   bool          // [Poll.Result] is final
 }
 
+// askAllEvery is how often a poll asks all Sentinels although a majority would do. That keeps the
+// connections to the others ready, and lets the quickest make the next majority.
+const askAllEvery = 20 * time.Second
+
 // Poll begins a poll.
 func (g *Group) Poll(now time.Duration) *Poll {
+	if g.lastMajority == nil || now >= g.askedAllAt+askAllEvery {
+		g.lastMajority, g.askedAllAt = nil, now
+	}
 	return &Poll{group: g, answers: map[string]Report{}, deadline: now + g.patience, first: g.lastMajority, widenAt: now + g.patience/2}
 }
 
