@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -116,7 +117,7 @@ func (p *Pool) handleLocked(l *link, e follow.Event) follow.Action {
 		p.wg.Go(func() { p.openSecond(ctx, l, a.Dial) })
 	}
 	if a.Has(follow.Test) {
-		p.wg.Go(func() { p.handleAndResume(l, follow.Event{Kind: follow.Tested, Err: p.testNewConnection(p.ctx)}) })
+		p.wg.Go(func() { p.testSilence(l) })
 	}
 	if a.Has(follow.Drop) {
 		cause := errSilent
@@ -241,9 +242,24 @@ func (p *Pool) compare(ctx context.Context, l *link) (*link, follow.Finding, err
 	}
 }
 
-// testNewConnection returns an error unless the node replies on a new connection.
-func (p *Pool) testNewConnection(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, max(follow.MaxSilence, (connectTimeouts+1)*p.config.Timeout))
+// testSilence tells the policy whether the node replies on a new connection. That one stays ready
+// while the policy makes up its mind, since connecting once more may take too long for a held lock.
+func (p *Pool) testSilence(l *link) {
+	next, err := p.openAnswering(l)
+	if isReply(err) {
+		err = nil
+	}
+	l.relief.Store(next)
+	if p.handleAndResume(l, follow.Event{Kind: follow.Tested, Err: err}); next != nil {
+		if sleep(p.ctx, 2*p.config.Timeout); l.relief.CompareAndSwap(next, nil) {
+			next.cut()
+		}
+	}
+}
+
+// openAnswering opens a link beside l, and returns it if the node replies to a script there.
+func (p *Pool) openAnswering(l *link) (*link, error) {
+	ctx, cancel := context.WithTimeout(p.ctx, p.config.Timeout+max(follow.MaxSilence, connectTimeouts*p.config.Timeout))
 	defer cancel()
 	var key string // that of the oldest call, so that a proxy asks the server that is silent
 	p.mu.Lock()
@@ -251,17 +267,18 @@ func (p *Pool) testNewConnection(ctx context.Context) error {
 		key = flight[0].Script.Key
 	}
 	p.mu.Unlock()
-	l, err := p.dialWithRetries(ctx, func(error) {})
+	open := func(ctx context.Context) (*link, error) { return p.open(ctx, l) }
+	next, err := p.connectWithRetries(ctx, open, nil, func(error) {})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer l.cut()
-	defer context.AfterFunc(ctx, l.cut)()
-	_, err = l.conn.DoWithTimeout(p.config.Timeout, "EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
-	if isReply(err) {
-		return nil
+	overdue := time.AfterFunc(p.config.Timeout, next.cut)
+	_, err = next.do("EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
+	if !overdue.Stop() || err != nil {
+		next.cut()
+		return nil, cmp.Or(err, ErrTimeout)
 	}
-	return err
+	return next, nil
 }
 
 // handOverLocked waits for the replies that l owes, with the mutex unlocked meanwhile, so that the
@@ -341,6 +358,7 @@ func (p *Pool) broken(l *link, cause error) {
 		p.mu.Unlock()
 		return
 	}
+	p.successor = l.relief.Swap(nil)
 	var never deliveries
 	// If the connection worked or lasted, the server probably restarts, or closes idle ones: connect at once.
 	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= follow.Settled

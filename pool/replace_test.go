@@ -450,11 +450,13 @@ func TestWaitingForTheAddressDoesNotUseUpTheNodeTimeout(t *testing.T) {
 	t.Parallel()
 	for _, idle := range []time.Duration{2 * time.Second, follow.LongIdle} {
 		synctest.Test(t, func(t *testing.T) {
-			f := serve(t, &fake{handle: func(int, net.Conn, []string) string { time.Sleep(3 * timeout / 4); return ":1\r\n" }})
+			var reply atomic.Int64
+			f := serve(t, &fake{handle: func(int, net.Conn, []string) string { time.Sleep(time.Duration(reply.Load())); return ":1\r\n" }})
 			f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 3); return true }
 			r := f.rig(t, withMoved(func(context.Context) bool { time.Sleep(timeout / 3); return false }))
 			r.mustCall(t, renew())
 			time.Sleep(idle)
+			reply.Store(int64(3 * timeout / 4))
 			r.mustCall(t, release("key"))
 		})
 	}
@@ -480,7 +482,7 @@ func TestASilentConnectionIsLeftAlthoughConnectingIsSlow(t *testing.T) {
 			return f.dial(ctx, network, addr)
 		}))
 		r.send(newBox(), renew())
-		time.Sleep(2*connect + 4*timeout) // one connection for the test, and one for the calls
+		time.Sleep(connect + 4*timeout) // The connection that has replied takes over.
 		r.mustCall(t, renew())
 	})
 }

@@ -86,7 +86,7 @@ func (p *Pool) mayWaitLocked(c *Call) bool {
 	case !canWait, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
 		return false
 	case p.link != nil:
-		hasItsProof := c.expired && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
+		hasItsProof := (c.expired || p.link.blocked) && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
 		return hasItsProof || p.follower.Proving(c.follow())
 	}
 	// A new connection is a proof too, except in a cluster, where the call may be needed elsewhere.
@@ -230,7 +230,7 @@ func (p *Pool) heldBackLocked(c *Call) error {
 	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
 	case permit == follow.Leaving:
 		return p.unlessStarved(p.dialer.connectTimeout())
-	case permit != follow.Unproven:
+	case permit != follow.Unproven && !p.link.blocked: // or its proof has only just come
 		return ErrOverloaded
 	case f.Failure() != nil && (isReply(f.Failure()) || !p.starved()):
 		return unverified(f.Failure())

@@ -24,7 +24,8 @@
 //     backoff grows no faster than time passes. Otherwise the quick retries of other rules would
 //     put a waiter to sleep for seconds that has waited for milliseconds.
 //  5. recheck: The others only recheck, the less often the further back they are. They make an
-//     attempt once the queue has stalled, as it does behind a stopped process and a stray key.
+//     attempt once the queue has stalled, as it does behind a stopped process and a stray key. The
+//     key of a single node is no stray, and an attempt could only pass the head during a slow hand-over.
 //  6. expiry: Nobody sleeps much beyond the holder's TTL. A crashed holder wakes nobody, and the
 //     waiters ahead may have given up. Behind readers a writer keeps rechecking wherever it
 //     stands, because a release can shorten the TTL to that of a reader that has crashed.

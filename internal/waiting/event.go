@@ -66,6 +66,7 @@ type View struct {
 	ClaimedUntil  time.Duration // the end of the claim of the waiter that this process has last woken
 	MinSleep      time.Duration // bounds the load of a process that waits for many names
 	Contended     bool          // the process has met rivals within [ContendedFor]
+	OnlyNode      bool          // there is no other node
 	PollOnly      bool          // the node cannot wake this process
 }
 

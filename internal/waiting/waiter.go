@@ -131,6 +131,9 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
 	free, split := p.TTL == 0, w.splitDelay > 0
+	if v.OnlyNode && !free { // recheck: the key is no stray, so the queue waits for a reason
+		w.progressAt = v.Now
+	}
 	// The key that a join finds may be another waiter's, so it does not outweigh a vote of the node.
 	unheld := w.refusal.Granted.Has(w.node) || free && !w.refusal.Refused.Has(w.node)
 	lacking := split && unheld && w.refusal.ByQuorum && !w.refusal.Shared
