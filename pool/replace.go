@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/topology"
 )
 
@@ -274,9 +274,9 @@ func (p *Pool) openAnswering(l *link) (*link, error) {
 	}
 	overdue := time.AfterFunc(p.config.Timeout, next.cut)
 	_, err = next.do("EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
-	if !overdue.Stop() || err != nil {
+	if !overdue.Stop() || err != nil && !isReply(err) {
 		next.cut()
-		return nil, cmp.Or(err, ErrTimeout)
+		return nil, ErrTimeout
 	}
 	return next, nil
 }
@@ -362,7 +362,7 @@ func (p *Pool) broken(l *link, cause error) {
 	var never deliveries
 	// If the connection worked or lasted, the server probably restarts, or closes idle ones: connect at once.
 	served := l.replies > 0 || p.config.Clock.Elapsed()-l.since >= follow.Settled
-	if served && !errors.Is(cause, ErrTimeout) {
+	if p.successor != nil || served && !errors.Is(cause, ErrTimeout) {
 		p.abandonLocked(cause)
 	} else {
 		p.endLocked(cause)
@@ -389,7 +389,9 @@ func (p *Pool) abandonLocked(cause error) {
 	l.readSide.recallLocked()
 	for _, c := range p.flight.take() {
 		c.stale = true
-		if c.repeatable() && !c.reconnected && !c.expired {
+		// A late renewal has its proof, whereas the next one would first have to wait for another.
+		awaited := !c.expired || p.successor != nil && c.Script.Effect == scripts.Prolongs && p.isAwaited(&c)
+		if c.repeatable() && !c.reconnected && awaited {
 			c.reconnected = true
 			p.requeueLocked(c)
 		} else {

@@ -81,9 +81,8 @@ func (p *Pool) mayFollowLocked(c *Call) bool {
 // mayWaitLocked reports whether an unsent call stays queued beyond its timeout, because the proof that
 // it needs is only slow. A retry would need a newer proof, and so might never get one in time.
 func (p *Pool) mayWaitLocked(c *Call) bool {
-	to, canWait := c.To.(guide.Patient)
 	switch {
-	case !canWait, p.config.FailoverGuard == 0, p.config.Clock.Elapsed() >= to.WaitsUntil(), !c.To.Wanted():
+	case !p.isAwaited(c):
 		return false
 	case p.link != nil:
 		hasItsProof := (c.expired || p.link.blocked) && p.follower.MaySend(c.follow()) != follow.Unproven // It only waits for its turn.
@@ -92,6 +91,12 @@ func (p *Pool) mayWaitLocked(c *Call) bool {
 	// A new connection is a proof too, except in a cluster, where the call may be needed elsewhere.
 	cluster, _ := p.Cluster()
 	return c.Script.Effect == scripts.Prolongs && errors.Is(p.cause, ErrTimeout) && cluster == nil && !p.member
+}
+
+// isAwaited reports whether the receiver of a call has a use for it beyond its timeout, under the failover guard.
+func (p *Pool) isAwaited(c *Call) bool {
+	to, canWait := c.To.(guide.Patient)
+	return canWait && p.config.FailoverGuard > 0 && p.config.Clock.Elapsed() < to.WaitsUntil() && c.To.Wanted()
 }
 
 // takeTimedOutLocked removes and returns the unsent calls that are due by a time and may not wait.

@@ -74,6 +74,7 @@ type slowness struct {
 	dial, credentials delay
 	round             delay // of the scheduler: how long a goroutine waits after the network has woken it
 	witnesses         [sentinels]delay
+	generation        atomic.Int32 // connections of an earlier one to a node are silent
 }
 
 // playSlowness multiplies all delays by scale.
@@ -106,7 +107,12 @@ func playSlowness(seed uint64, scale int) *record {
 	}
 	time.Sleep(between(r, 0, 3*slowTTL))
 	h.releaseTwo(locks[0], locks[1])
-	if reset {
+	switch {
+	case reset && h.dial.get() > 0 && h.dial.get() <= slowTTL/5 && r.IntN(3) > 0:
+		h.log("node", "the connections go silent")
+		h.count("silence")
+		h.generation.Add(1)
+	case reset:
 		h.log("node", "the connections are reset")
 		h.cluster.Node(0).Cut()
 	}
@@ -217,7 +223,21 @@ func (h *slowness) connect(ctx context.Context, network, addr string) (conn net.
 	if conn, err = h.cluster.Dialer(0)(ctx, network, addr); err != nil {
 		return nil, err
 	}
-	return lateConn{conn, &h.round}, nil
+	return silentConn{lateConn{conn, &h.round}, &h.generation, h.generation.Load()}, nil
+}
+
+// A silentConn drops what is written once its generation has passed, as a firewall does that has forgotten it.
+type silentConn struct {
+	net.Conn
+	current *atomic.Int32
+	own     int32
+}
+
+func (c silentConn) Write(p []byte) (int, error) {
+	if c.current.Load() != c.own {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
 }
 
 // A lateConn belongs to a process whose goroutines wait for a processor whenever they have had to wait
