@@ -70,10 +70,10 @@ type jobCall struct {
 	locker *Locker
 	rules  *job.Call
 
-	won     *Lock     // the lock, until the rules have accepted it
-	last    *miss     // of the last attempt that tells something
-	seen    *sighting // by the last look
-	inDoubt []*Lock   // the failed attempts whose keys may reach a quorum, oldest first
+	won    *Lock     // the lock, until the rules have accepted it
+	last   *miss     // of the last attempt that tells something
+	seen   *sighting // by the last look
+	failed []*Lock   // the attempts whose keys may reach a majority of a list, oldest first
 }
 
 // acquireJob gets the lock of a scheduled job. It fails with ErrTaken only if another caller runs the
@@ -98,8 +98,8 @@ func (l *Locker) acquireJob(ctx context.Context, t *target) (*Lock, *miss) {
 		case step.Do == job.Try:
 			step = c.try(ctx, step.Until)
 		case step.Do == job.Peek:
-			c.seen = l.look(ctx, t.keys[0], func(so job.Look) bool { return !step.Thorough && so.IsDecided(c.doubt() != 0) })
-			step = c.rules.Looked(l.now(), c.seen.Look, c.doubt())
+			c.seen = l.look(ctx, t.keys[0], func(so job.Look) bool { return !step.Thorough && so.IsDecided(c.traces()) })
+			step = c.rules.Looked(l.now(), c.seen.Look, c.traces())
 		default:
 			c.sleep(ctx, step.Until)
 			step = c.rules.Woke(l.now())
@@ -127,7 +127,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 	if m.Ended == nil || c.last.Nodes == nil {
 		c.last = m
 	}
-	c.inDoubt = append(c.inDoubt, k)
+	c.failed = append(c.failed, k)
 	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd, HadFirst: c.hadFirstNode(m)}
 	switch {
 	case m.fatal:
@@ -157,19 +157,18 @@ func (c *jobCall) sleep(ctx context.Context, until time.Duration) {
 	}
 }
 
-// doubt returns when the first failed attempt began whose keys may have been on a quorum, or may get
-// there. It returns 0 if there is none. Replies that came after the attempt count, too. During a move,
-// a majority of one list is enough to make the callers skip that have no other.
-func (c *jobCall) doubt() time.Duration {
-	c.inDoubt = slices.DeleteFunc(c.inDoubt, func(k *Lock) bool {
+// traces returns what the failed attempts may have left. Replies that came after an attempt count, too.
+func (c *jobCall) traces() (traces []job.Trace) {
+	c.failed = slices.DeleteFunc(c.failed, func(k *Lock) bool {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		return !k.lease.Lists.Either(^k.attempt.spared)
+		matters := k.lease.Lists.Either(^k.attempt.spared)
+		if matters {
+			traces = append(traces, job.Trace{Began: max(k.attempt.began, 1), Maybe: ^k.attempt.spared})
+		}
+		return !matters
 	})
-	if len(c.inDoubt) == 0 {
-		return 0
-	}
-	return max(c.inDoubt[0].attempt.began, 1)
+	return traces
 }
 
 // skip returns the miss of a caller that has seen another's run.

@@ -58,11 +58,14 @@ type wait struct {
 
 	// sawTaken says that a rival has had the lock during the call. It stays false for permits.
 	sawTaken bool
-	watch    job.Watch // zero until a look during a pause has found the name free
+	vigil    job.Vigil // zero without WithWaitForGuard
 }
 
 // run gets the lock, waiting as the options say.
 func (w *wait) run(ctx context.Context) (*Lock, *miss) {
+	if w.config.WaitForGuard {
+		w.vigil = job.Vigil{Terms: w.config.Job(), Began: w.asked}
+	}
 	for {
 		k, m := w.unlessRepeat(w.attemptUntilDone(ctx))
 		// With WithWaitForGuard, a wait that a pause has used up starts again after it. A caller
@@ -216,27 +219,19 @@ func (w *wait) tolerance() time.Duration {
 // awaitPause waits until the next attempt is due after one that has met a pause. Nothing tells how
 // long a slot will take to move.
 func (w *wait) awaitPause(ctx context.Context, m *miss) {
-	w.locker.await(ctx, nil, time.After(min(cmp.Or(m.Pause, DefaultMinRetryDelay), w.pauseRetry())))
+	w.locker.await(ctx, nil, time.After(min(cmp.Or(m.Pause, DefaultMinRetryDelay), w.config.Job().PauseRetry())))
 	w.locker.awaitRetry(ctx)
-}
-
-// pauseRetry is how often a waiter retries during a pause. Failed nodes may return before it ends.
-func (w *wait) pauseRetry() time.Duration {
-	if terms := w.config.Job(); terms.Window > 0 {
-		return terms.PauseRetry()
-	}
-	return time.Second
 }
 
 // watchPause makes single attempts during the pause that a miss has met. It returns nothing if the
 // caller should begin to wait again.
 func (w *wait) watchPause(ctx context.Context, pause *miss) (*Lock, *miss) {
 	for l, last := w.locker, pause; ; {
-		l.await(ctx, nil, time.After(min(pause.pauseEnd-l.now(), w.pauseRetry())))
+		l.await(ctx, nil, time.After(min(pause.pauseEnd-l.now(), w.config.Job().PauseRetry())))
 		switch {
 		case w.isOver(ctx):
 			return nil, w.interrupted(ctx, pause)
-		case w.watchesForRuns() && l.now() > w.watch.Until:
+		case w.vigil.Lapsed(l.now()):
 			return nil, last.undecided(unseenRun)
 		case l.now() >= pause.pauseEnd:
 			return nil, nil
@@ -248,27 +243,9 @@ func (w *wait) watchPause(ctx context.Context, pause *miss) (*Lock, *miss) {
 	}
 }
 
-// watchesForRuns reports whether the options are those of a job that is scheduled without DoOnce.
-// A rival's pause may be shorter, and its whole minimum hold must not pass unseen during ours.
-func (w *wait) watchesForRuns() bool { return w.config.WaitForGuard && w.config.Job().Window > 0 }
-
-// lookForRun looks at the nodes during a pause.
-func (w *wait) lookForRun(ctx context.Context) *sighting {
-	seen, window := w.locker.look(ctx, w.keys[0], nil), w.config.Job().Window
-	switch now := w.locker.now(); {
-	case !seen.IsFree(nil):
-	case w.watch.Until == 0 && now-w.asked < w.config.MinHold:
-		w.watch.Until = seen.Began + window
-	default:
-		w.watch.SawFree(seen.Began, now, window)
-	}
-	return seen
-}
-
-// unlessRepeat passes on the outcome of a wait, but gives up a lock that was won so long after the
-// last look that a minimum hold may lie between.
+// unlessRepeat passes on the outcome of a wait, but gives up a lock whose job may have run meanwhile.
 func (w *wait) unlessRepeat(k *Lock, m *miss) (*Lock, *miss) {
-	if k == nil || w.watch.Until == 0 || w.locker.now()-w.watch.Until <= w.config.MaxWait {
+	if k == nil || !w.vigil.Watches() || w.vigil.Accepts(w.locker.now()) {
 		return k, m
 	}
 	k.discard()

@@ -47,8 +47,10 @@ func (w *lockWait) begin(ctx context.Context) {
 
 func (w *lockWait) try(ctx context.Context) (*Lock, *miss) {
 	k, m := w.locker.attempt(ctx, w.target)
-	if m != nil && m.Pause > 0 && w.watchesForRuns() {
-		m = m.with(w.lookForRun(ctx))
+	if m != nil && m.Pause > 0 && w.vigil.Watches() {
+		seen := w.locker.look(ctx, w.keys[0], nil)
+		w.vigil.Looked(w.locker.now(), seen.Look)
+		m = m.with(seen)
 	}
 	w.hasTurn, w.sawTaken = false, w.sawTaken || m != nil && m.is(ErrTaken)
 	return k, m

@@ -80,7 +80,8 @@ type Call struct {
 	Settings
 	stage    stage
 	waitEnd  time.Duration
-	watch    Watch
+	watch    watch
+	freeAt   time.Duration   // when the call began, or the last look that has found the name free
 	own      map[string]bool // the tokens of its attempts
 	attempts int             // since the last pause
 	last     Attempt
@@ -116,7 +117,7 @@ type rival struct {
 
 // NewCall returns a call that has begun at some time. Its first step is that of [Call.Woke].
 func NewCall(s Settings, began time.Duration) *Call {
-	return &Call{Settings: s, waitEnd: began + s.Wait, watch: Watch{began + s.Wait}, own: map[string]bool{}, clearAt: began}
+	return &Call{Settings: s, waitEnd: began + s.Wait, watch: watch{began + s.Wait}, freeAt: began, own: map[string]bool{}, clearAt: began}
 }
 
 // Woke returns the step after a sleep.
@@ -129,7 +130,7 @@ func (c *Call) Woke(now time.Duration) Step {
 
 // Won returns the step after an attempt that has got the lock.
 func (c *Call) Won(now time.Duration) Step {
-	if now >= c.watch.Until { // fresh
+	if now >= c.watch.until { // fresh
 		return Step{Do: Fail, Why: Unseen}
 	}
 	return Step{Do: Run}
@@ -161,12 +162,11 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 	return Step{Do: Peek}
 }
 
-// Looked returns the step after a look. doubt is when the first attempt of this call began whose
-// keys may have been on a quorum, or may get there. It is 0 if there is none.
-func (c *Call) Looked(now time.Duration, look Look, doubt time.Duration) Step {
+// Looked returns the step after a look. The traces are those of the call's attempts, oldest first.
+func (c *Call) Looked(now time.Duration, look Look, traces []Trace) Step {
 	c.note(now, look)
 	if holder := look.Holder(); holder >= 0 {
-		if c.splits = 0; c.isRun(now, look, look.Keys[holder], doubt) {
+		if c.splits = 0; c.isRun(now, look, look.Keys[holder], look.doubt(traces)) {
 			return Step{Do: Skip}
 		}
 	} else if c.last.Failure == Refused {
@@ -180,7 +180,8 @@ func (c *Call) Looked(now time.Duration, look Look, doubt time.Duration) Step {
 func (c *Call) note(now time.Duration, look Look) {
 	c.lookedAt, c.roundTrip, c.sawOthers = now, now-look.Began, c.last.Failure == Refused || look.showsOthers(c.own)
 	if look.IsFree(c.own) { // fresh
-		c.watch.SawFree(look.Began, now, c.Window)
+		c.watch.sawFree(look.Began, now, c.Window)
+		c.freeAt = look.Began
 	}
 	if look.rulesOut(c.own) { // doubt
 		if now-c.clearAt >= c.Wait {
@@ -203,6 +204,7 @@ func (c *Call) isRun(now time.Duration, look Look, key Key, doubt time.Duration)
 		return true
 	case key != c.rival.key:
 		c.why = Unconfirmed
+		c.watch.until = min(c.watch.until, c.freeAt+c.Window) // fresh
 		c.rival = rival{key: key, on: look.having(key), due: now + c.Wait, trusted: c.blindEnd < doubt+c.Wait}
 	default:
 		c.why = Unconfirmed
@@ -226,7 +228,7 @@ func (c *Call) delayAfterLook(now time.Duration) time.Duration {
 func (c *Call) draw(d Delay) time.Duration { return d.Min + c.Random(d.Max-d.Min+1) }
 
 // Deadline returns when the call stops trying, unless it learns more.
-func (c *Call) Deadline() time.Duration { return min(c.waitEnd, c.watch.Until) }
+func (c *Call) Deadline() time.Duration { return min(c.waitEnd, c.watch.until) }
 
 func (c *Call) mayTry(now time.Duration) bool {
 	return c.stage == competing && now < c.Deadline() && (c.MaxAttempts == 0 || c.attempts < c.MaxAttempts)
@@ -250,7 +252,7 @@ func (c *Call) finish(now time.Duration) Step {
 	case c.stage == competing && c.sawOthers && now > c.lookedAt: // split
 		c.stage = lastLook
 		return Step{Do: Peek}
-	case c.watch.Until < c.waitEnd && now >= c.watch.Until: // fresh
+	case c.watch.until < c.waitEnd && now >= c.watch.until: // fresh
 		return Step{Do: Fail, Why: Unseen}
 	}
 	return Step{Do: Fail, Why: c.why}

@@ -19,7 +19,8 @@
 //     The owner of that token cannot have skipped for ours.
 //  3. fresh: A win counts only if no whole run can have passed unseen. That is certain for one wait
 //     after the call began, and for one window after each look that has found the name free in time.
-//     A process can be stopped at any step, so the time is judged after the win.
+//     A process can be stopped at any step, so the time is judged after the win. A caller that has
+//     seen another's token on a quorum counts on the window alone, since that one's wait may be shorter.
 //  4. pause: The wait begins anew after the pause of a guard. Meanwhile the caller keeps trying and
 //     looking, because a rival's pause may be shorter.
 //  5. split: After split votes, the caller that had the first node retries first, and at first
@@ -31,6 +32,9 @@
 //  7. overlap: A skip for a run that began about a window earlier is probably a mistake: the window
 //     is as long as the job's interval, or the job is.
 //  8. move: While the nodes are being changed, a token is on a quorum if it has the majorities that its
-//     own client needs, which its mark tells. For the rule "doubt", a majority of either list is
-//     enough, because the clients that have only that list would skip for it.
+//     own client needs, which its mark tells. A caller is in doubt only if its own keys may have had a
+//     majority of a list in which that token has one. Winning the other list cannot have misled anybody.
+//  9. plain: A job can also be an ordinary lock with a minimum hold, whose window is that hold less the
+//     maximum wait. A rival's pause may be shorter than the caller's. So the caller looks during a
+//     pause, and gives up if a window has passed since it last found the name free.
 package job

@@ -18,11 +18,13 @@ import (
 // step". The call begins at 0s, with a window of 20 s and a wait of 2 s unless its first line has
 // other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
 // The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
-// no reply, "readers" or "forever". The doubt stays in force. With -previous N, the last N nodes are
+// no reply, "readers" or "forever". A doubt stays in force, and is about the nodes that -maybe marks with
+// a 1, or all. With -previous N, the last N nodes are
 // the previous list of a caller that is moving.
 type scenario struct {
-	call  *job.Call
-	doubt time.Duration
+	call   *job.Call
+	vigil  job.Vigil
+	traces []job.Trace
 }
 
 // start keeps the scenario's time away from 0, which is no time.
@@ -62,14 +64,22 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.BoolVar(&attempt.HadFirst, "had-first", false, "")
 	f.Func("until", "", moment(&attempt.PauseEnd))
 	f.Func("began", "", moment(&look.Began))
-	f.Func("doubt", "", moment(&s.doubt))
+	var trace job.Trace
+	f.Func("doubt", "", moment(&trace.Began))
+	maybe := f.String("maybe", "11111", "")
 	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
 	previous := f.Int("previous", 0, "how many nodes at the end are another list")
 	require.NoError(t, f.Parse(words[2:]))
 	if s.call == nil {
 		s.call = job.NewCall(settings, start)
+		s.vigil = job.Vigil{Terms: settings.Terms, Began: start}
 	}
-
+	if trace.Began != 0 {
+		for node, digit := range *maybe {
+			trace.Maybe |= lease.Set(digit-'0') << node
+		}
+		s.traces = append(s.traces, trace)
+	}
 	for word := range strings.SplitSeq(*nodes, ",") {
 		key, special := keys[word]
 		if !special {
@@ -81,13 +91,18 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	look.Lists.Previous = lease.First(len(look.Keys)) &^ look.Lists.Current
 	switch words[1] {
 	case "decided":
-		return fmt.Sprint(look.IsDecided(s.doubt != 0))
+		return fmt.Sprint(look.IsDecided(s.traces))
 	case "woke":
 		return describe(s.call.Woke(now), now)
 	case "won":
 		return describe(s.call.Won(now), now)
 	case "looked":
-		return describe(s.call.Looked(now, look, s.doubt), now)
+		return describe(s.call.Looked(now, look, s.traces), now)
+	case "watched":
+		s.vigil.Looked(now, look)
+		fallthrough
+	case "waits":
+		return fmt.Sprint("lapsed ", s.vigil.Lapsed(now), ", accepts ", s.vigil.Accepts(now))
 	case "released":
 		return fmt.Sprint("keep until ", s.call.KeepUntil(start, now)-start)
 	case "validity":

@@ -35,6 +35,9 @@ func (t Terms) KeepUntil(began, now time.Duration) time.Duration {
 // PauseRetry returns how often a caller tries during the pause of a guard. A window must not pass
 // between two looks, even if a few of them fail.
 func (t Terms) PauseRetry() time.Duration {
+	if t.Window <= 0 { // There is no job.
+		return time.Second
+	}
 	return min(max(t.Window/8, 50*time.Millisecond), time.Second)
 }
 
@@ -47,16 +50,4 @@ func (t Terms) Overlap(left, took time.Duration) (earlier time.Duration, suspect
 	earlier = t.Hold() - left - took
 	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
 	return earlier, earlier >= t.Window-jitter
-}
-
-// A Watch says until when no whole run can have passed a caller by. The zero Watch has lapsed.
-type Watch struct{ Until time.Duration }
-
-// SawFree notes that a look from began until now has found the name free. A run may have been
-// acquiring the lock at that time, so its keys are only certain to last for another window. A look
-// that comes too late says nothing about the time before it.
-func (w *Watch) SawFree(began, now, window time.Duration) {
-	if now < w.Until {
-		w.Until = max(w.Until, began+window)
-	}
 }
