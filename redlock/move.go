@@ -74,7 +74,7 @@ var errTwin = errors.New("the other list has this server under another address: 
 // compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
 func (k *Lock) compareLists(holder scripts.Acquired) {
 	l, mark := k.locker, token.MarkIn(holder.Mark)
-	if !l.set.Lists.Conflicts(mark) {
+	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
 		return
 	}
 	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark)}

@@ -86,6 +86,18 @@ groups:
           description: "About {{ $value | printf \"%.0f\" }} in ten minutes. Two holders may have worked at the same time."
           runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-locks-forgotten
 
+      - alert: RedlockListsDiffer
+        # The exporter sees such a holder only while it holds its lock, and a program only when it is refused.
+        expr: |
+          max by (locker) (max_over_time(redlock_findings{level="error",what="holders"}[10m])) == 1
+          or sum by (locker) (increase(redlock_nodes_differ_total[10m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Clients of {{ $labels.locker }} have different lists of nodes"
+          description: "They do not exclude each other, so a lock can have two holders. redlock check and the programs' logs name one of them."
+          runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-lists-differ
+
       - alert: RedlockLocksExpired
         expr: sum by (locker, name) (increase(redlock_locks_lost_total{reason="expired"}[10m])) > 0
         labels:

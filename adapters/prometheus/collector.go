@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -122,23 +121,9 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	for _, v := range c.all {
 		v.Collect(ch)
 	}
-	var lists [][]pool.Stat
-	if l := c.locker.Load(); l != nil {
+	l := c.locker.Load()
+	if l != nil {
 		ch <- prometheus.MustNewConstMetric(c.cleaningUp, prometheus.GaugeValue, float64(l.CleanupsPending()))
-		lists = listsOf(l)
 	}
-	c.nodes.collect(ch, lists)
-}
-
-// listsOf returns the nodes of each list of which a lock needs a majority.
-func listsOf(l *redlock.Locker) (lists [][]pool.Stat) {
-	stats := l.Nodes()
-	for _, positions := range compat.Lists(l) {
-		var list []pool.Stat
-		for _, i := range positions {
-			list = append(list, stats[i])
-		}
-		lists = append(lists, list)
-	}
-	return lists
+	c.nodes.collect(ch, l)
 }

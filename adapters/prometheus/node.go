@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -144,9 +145,9 @@ func (n *nodes) describe(ch chan<- *prometheus.Desc) {
 	ch <- n.left
 }
 
-// collect sends the figures of the nodes. If the Locker is not tracked, lists is nil, and all nodes
+// collect sends the figures of the nodes. If the Locker is not tracked, it is nil, and all nodes
 // count as one list.
-func (n *nodes) collect(ch chan<- prometheus.Metric, lists [][]pool.Stat) {
+func (n *nodes) collect(ch chan<- prometheus.Metric, tracked *redlock.Locker) {
 	gauge := func(desc *prometheus.Desc, value int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), labels...)
 	}
@@ -166,26 +167,11 @@ func (n *nodes) collect(ch chan<- prometheus.Metric, lists [][]pool.Stat) {
 		return
 	}
 	margin := len(able) - (size/2 + 1)
-	for i, list := range lists {
-		// In a tie the longer list counts, because the alerts accept a margin of 0 for a single node.
-		if m := marginOf(list, able); i == 0 || m < margin || m == margin && len(list) > size {
-			size, margin = len(list), m
-		}
+	if tracked != nil {
+		margin, size = compat.Margin(tracked, func(s pool.Stat) bool { return able[text(s.Addr)] })
 	}
 	gauge(n.configured, size)
 	gauge(n.left, margin)
-}
-
-// marginOf returns how many more nodes of a list can fail. Those that lead to one server have one vote together.
-func marginOf(list []pool.Stat, able map[string]bool) int {
-	votes, counted := 0, make(map[uint64]bool)
-	for _, s := range list {
-		if server := s.Identity.Server; able[text(s.Addr)] && !counted[server] {
-			votes++
-			counted[server] = server != 0 // 0: unknown
-		}
-	}
-	return votes - (len(list)/2 + 1)
 }
 
 func oneIf(yes bool) int {

@@ -129,7 +129,7 @@ func (m *Mutex) unlock(ctx context.Context, k *redlock.Lock, value string) error
 		// Nobody else can have had the lock if a quorum still has the value: that of this mutex, or
 		// extended by another with the value.
 		err = compat.Delete(ctx, locker, m.name, value, options...)
-		if errors.Is(err, redlock.ErrLost) && m.redsync.lists().moving() {
+		if errors.Is(err, redlock.ErrLost) && m.redsync.lists().moving {
 			// An earlier try may have deleted the keys of one list, while the other list is still down.
 			err = cmp.Or(m.outage(ctx), err)
 		}
@@ -183,7 +183,7 @@ func (m *Mutex) whyGone(ctx context.Context, value string, lost error) error {
 		}
 	}
 	nodes := m.redsync.lists()
-	v.held, v.failures = nodes.majorities(v.refused) > 0, votesIn(lost, nodes).failures
+	v.held, v.failures = nodes.either(v.refused), votesIn(lost, nodes).failures
 	switch rest := v.err(); {
 	case v.held:
 		return &ErrTaken{Nodes: v.refused, expired: true} // not joined: programs assert the type
@@ -328,7 +328,7 @@ func (m *Mutex) ask(ctx context.Context, k *redlock.Lock, value string) (bool, e
 		}
 	}
 	nodes := m.redsync.lists()
-	v.held, v.failures = nodes.majorities(v.refused) > 0, errors.Join(failures...)
+	v.held, v.failures = nodes.either(v.refused), errors.Join(failures...)
 	return nodes.quorum(granted), v.err()
 }
 

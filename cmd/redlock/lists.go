@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
@@ -38,11 +39,18 @@ func moveText(c *cli.Command, r *admin.Report) string {
 		return ""
 	}
 	text := "\nnew list:      " + listFlags{Command: c}.text() + "\nprevious list: " + listFlags{Command: c, previous: true}.text() + "\n"
+	if !givesPrevious(c, flagKeyPrefix) {
+		text += "warning: " + inheritedPrefix + "\n"
+	}
+	// To leave a cache is a reason to move, and the move does not make eviction worse.
+	obstacle := func(f admin.Finding) bool { return f.Level == admin.LevelError && f.What != "eviction" }
 	switch {
 	case !r.Move.Ready:
 		return text + "the new list is not ready: " + harmless(r.Move.Reason) + "\n"
-	case r.Worst() == admin.LevelError:
+	case slices.ContainsFunc(r.Findings, obstacle):
 		return text + "the new list has no errors, but the previous one has; a lock needs both during the move\n"
+	case r.Worst() == admin.LevelError:
+		text += "the previous list can evict locks, as before the move; keep the move short\n"
 	}
 	return text + "the new list is ready to be used alone, once no client has only the previous list\n"
 }

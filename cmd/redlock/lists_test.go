@@ -34,7 +34,7 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		{plain, "check", 1, `error: holders\n.*"job".*"web1"`},
 		{moving, "inspect job", 0, `^job: held by web1 .*\n.* \(both\) .* web1\n.* \(new\) +free\n`},
 		{moving, "inspect --json job", 0, `"list":"both".*"previous_quorum":1}`},
-		{moving, "check", 0, `(?s)\(both\).*verdict for the new list.*the new list is ready`},
+		{moving, "check", 0, `(?s)\(both\).*verdict for the new list.*warning: assuming.*the new list is ready`},
 		{moving, "check --json", 0, `"list":"new".*"move":{"ready":true}`},
 		{split, "inspect job", 0, `warning: each list has a holder of its own`},
 		{split, "list --json", 0, `"two_holders":true`},
@@ -45,5 +45,26 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		status, stdout, stderr := program(t.Context(), step.env, strings.Fields(step.args)...)
 		assert.Equal(t, step.status, status, step.args+": "+stderr)
 		assert.Regexp(t, step.want, stdout)
+	}
+}
+
+func TestAMoveWithAMissingLineIsWarnedOf(t *testing.T) {
+	c := redlocktest.Start(t, 2)
+	old := "REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr()
+	for _, test := range []struct {
+		env  []string
+		want string
+	}{
+		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX="}, `^$`},
+		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_PREVIOUS_PREFIX="}, `^$`},
+		{[]string{old}, `set REDLOCK_PREVIOUS_KEY_PREFIX`},
+		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_OLD_FAILOVER_GUARD="}, `misspelt.*REDLOCK_PREVIOUS_FAILOVER_GUARD`},
+		{[]string{"REDLOCK_PREVIOUS_KEY_PREFIX="}, `no previous nodes.*REDLOCK_PREVIOUS_KEY_PREFIX`},
+		{[]string{"REDLOCK_PREVIOUS_NODES="}, `no previous nodes`},
+	} {
+		env := append(test.env, "REDLOCK_NODES="+c.Node(1).Addr(), "REDLOCK_KEY_PREFIX=lock:", "REDLOCK_NODE_TIMEOUT=10s")
+		status, _, stderr := program(t.Context(), env, "run", "job", "--", "true")
+		assert.Zero(t, status, test.env)
+		assert.Regexp(t, test.want, stderr, test.env)
 	}
 }

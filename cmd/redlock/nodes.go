@@ -131,6 +131,9 @@ func nodeOptions(ctx context.Context, c *cli.Command, log *slog.Logger, opts []r
 	}
 	warnOfIgnoredDatabase(c, addrs)
 	previous, err := previousOptions(ctx, c, log)
+	if err == nil {
+		warnOfHalfAMove(c)
+	}
 	return addrs, slices.Concat(opts, own, previous), err
 }
 

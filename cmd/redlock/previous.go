@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v3"
 
@@ -42,10 +43,36 @@ func previousFlags() []cli.Flag {
 // name returns the flag from which the list takes a setting. An empty variable counts as given,
 // since the previous list may lack a key prefix, a password or TLS that the current one has.
 func (c listFlags) name(flag string) string {
-	if _, inEnvironment := os.LookupEnv(variableOf(previous + flag)); c.previous && (inEnvironment || c.IsSet(previous+flag)) {
+	if c.previous && givesPrevious(c.Command, flag) {
 		return previous + flag
 	}
 	return flag
+}
+
+// givesPrevious reports whether the previous list has its own value for a setting, even an empty one.
+func givesPrevious(c *cli.Command, flag string) bool {
+	_, inEnvironment := os.LookupEnv(variableOf(previous + flag))
+	return inEnvironment || c.IsSet(previous+flag)
+}
+
+// inheritedPrefix is the warning for a move without a previous key prefix.
+const inheritedPrefix = "assuming that the previous list has the current key prefix; with another one, a lock can have two holders; " +
+	"set REDLOCK_PREVIOUS_KEY_PREFIX or --previous-key-prefix, even if it is the same or empty"
+
+// warnOfHalfAMove warns of settings that are valid, but are also what a move looks like if one line is missing.
+func warnOfHalfAMove(c *cli.Command) {
+	log := loggerAt(c, slog.LevelWarn)
+	if len(nodes(c, flagPreviousNodes)) > 0 {
+		if !givesPrevious(c, flagKeyPrefix) {
+			log.Warn(inheritedPrefix)
+		}
+		return
+	}
+	all := settings()
+	if i := slices.IndexFunc(all, func(flag string) bool { return givesPrevious(c, flag) }); i >= 0 {
+		log.Warn("ignoring a setting for a move, because there are no previous nodes; during a move, a lock can then have two holders; "+
+			"set REDLOCK_PREVIOUS_NODES even if the nodes stay the same, or else remove the setting", "variable", variableOf(previous+all[i]))
+	}
 }
 
 // previousOptions returns the option for a move, or none.

@@ -119,5 +119,5 @@ func TestARunThatMeetsAPauseSaysHowLongIsLeft(t *testing.T) {
 	_, env := clusterWith(t)
 	status, _, errs := program(t.Context(), append(env, "REDLOCK_FAILOVER_GUARD=1h"), "run", "--try", "-E", "0", "job", "--", "true")
 	assert.Equal(t, exitNoQuorum, status)
-	assert.Regexp(t, `(?s)failover guard.* 1h1.*--wait-for-guard`, errs)
+	assert.Regexp(t, `(?s)failover guard.* 1h0m.*--wait-for-guard`, errs)
 }

@@ -27,12 +27,18 @@ const (
 // Other unknown variables pass in silence, because scripts, Kubernetes and redlock run define
 // their own with this prefix, and cron mails every warning.
 func warnOfIgnoredVariables(c *cli.Command) {
-	given := func(flag string) bool { return c.IsSet(flag) || os.Getenv(variableOf(flag)) != "" }
+	given := func(flag string) bool {
+		setting, ofPrevious := strings.CutPrefix(flag, previous)
+		return c.IsSet(flag) || os.Getenv(variableOf(flag)) != "" || ofPrevious && givesPrevious(c, setting)
+	}
 	log := loggerAt(c, slog.LevelWarn)
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		flags := flagsMeantBy(name)
-		if value == "" || len(flags) == 0 || slices.ContainsFunc(flags, given) {
+		if value == "" { // Only for the previous list is that a setting.
+			flags = slices.DeleteFunc(flags, func(flag string) bool { return !strings.HasPrefix(flag, previous) })
+		}
+		if len(flags) == 0 || slices.ContainsFunc(flags, given) {
 			continue
 		}
 		meant := make([]string, len(flags))

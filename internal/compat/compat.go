@@ -10,6 +10,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/pool"
@@ -67,6 +68,35 @@ func Lists(l *redlock.Locker) [][]int {
 		lists = append(lists, slices.Collect(list.All))
 	}
 	return lists
+}
+
+// Majorities reports whether some nodes, given as by [Lists], are a majority of each list, and of either.
+func Majorities(l *redlock.Locker, nodes []int) (each, either bool) {
+	var set lease.Set
+	for _, n := range nodes {
+		if n >= 0 {
+			set |= 1 << n
+		}
+	}
+	lists := node.SetOf(l).Lists
+	return lists.Quorum(set), lists.Either(set)
+}
+
+// Margin is [lease.Lists.Margin] for the nodes that are able to grant locks. Those of a list that lead to
+// one server have one vote together.
+func Margin(l *redlock.Locker, able func(pool.Stat) bool) (margin, length int) {
+	lists, stats := node.SetOf(l).Lists, l.Nodes()
+	var voters lease.Set
+	for i, s := range stats {
+		votes := able(s)
+		for other := range voters.All {
+			votes = votes && (s.Identity.Server == 0 || s.Identity.Server != stats[other].Identity.Server || !lists.Together(i, other))
+		}
+		if votes {
+			voters |= 1 << i
+		}
+	}
+	return lists.Margin(voters)
 }
 
 // WithEvenNodes allows an even number of nodes. A quorum is still a majority.

@@ -345,7 +345,7 @@ func (l *Lease) Answer(now time.Duration, node int, c Command, r Reply) Command 
 // lists a server can have two sets of keys, so its reply for one says nothing about the other.
 func (l *Lease) Other(node int, server uint64) int {
 	for other, n := range l.nodes() {
-		if other != node && n.Server == server && server != 0 && l.Lists.together(node, other) {
+		if other != node && n.Server == server && server != 0 && l.Lists.Together(node, other) {
 			return other
 		}
 	}

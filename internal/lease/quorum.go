@@ -88,8 +88,19 @@ func (s Set) Reached(values *[MaxNodes]time.Duration) time.Duration {
 	return sorted[len(sorted)-Quorum(len(sorted))]
 }
 
-// together reports whether some list has both nodes.
-func (l Lists) together(a, b int) bool {
+// Margin returns how many more of the able nodes can fail, whichever they are, before there is no quorum,
+// and the length of the list that decides it. In a tie that is the longer one, since a single node never has a margin.
+func (l Lists) Margin(able Set) (margin, length int) {
+	for list := range l.All {
+		if m := (able & list).Len() - Quorum(list.Len()); length == 0 || m < margin || m == margin && list.Len() > length {
+			margin, length = m, list.Len()
+		}
+	}
+	return margin, length
+}
+
+// Together reports whether some list has both nodes.
+func (l Lists) Together(a, b int) bool {
 	return l.Current.Has(a) && l.Current.Has(b) || l.Previous.Has(a) && l.Previous.Has(b)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"sync"
 )
@@ -37,16 +38,36 @@ func (a *Admin) sampleHolders(ctx context.Context, exams []*exam) map[int]Findin
 	found := make(map[int]Finding)
 	for page := range slices.Chunk(slices.Compact(names), pageSize) {
 		locks, err := a.readLocks(ctx, failed, "check", page...)
-		if err != nil || a.inspectReaders(ctx, locks, "check", page...) != nil {
+		if err != nil || a.identifyHolders(ctx, locks, failed, "check", page...) != nil {
 			break
 		}
 		for _, s := range locks {
-			if s.NodesDiffer != nil || s.TwoHolders {
-				found[s.differsAt] = cmp.Or(found[s.differsAt], holderFinding(s))
+			if s.NodesDiffer == nil && !s.TwoHolders {
+				continue
+			}
+			f := holderFinding(s)
+			if a.mayBeData(s) {
+				f.Level, f.Seen = LevelWarning, "unless the key is other data, "+f.Seen
+			}
+			if f.Level > found[s.differsAt].Level {
+				found[s.differsAt] = f
 			}
 		}
 	}
 	return found
+}
+
+// fileType matches what follows the dot in a file name. After a short UUID, that looks like the owner in a token.
+var fileType = regexp.MustCompile(`(?i)^(avif|csv|docx?|gif|gz|heic|html?|jpe?g|json|mov|mp[34]|pdf|png|svg|txt|web[mp]|xlsx?|xml|zip)$`)
+
+// mayBeData reports whether nothing shows that the keys are locks: neither a key prefix, nor an owner.
+func (a *Admin) mayBeData(s *Status) bool {
+	for i, n := range s.Nodes {
+		if n.Held && (a.prefixAt(i) != "" || n.Owner != "" && !fileType.MatchString(n.Owner)) {
+			return false
+		}
+	}
+	return true
 }
 
 // sample returns the names of the first keys that SCAN finds on a node.

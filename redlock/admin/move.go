@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/pool"
@@ -121,4 +123,42 @@ func (a *Admin) twinFindings(node int, servers []*server) []Finding {
 		Endangers: "availability: for clients with both lists, that server has no vote",
 		Fix:       "write the address of this server alike in both lists",
 	}}
+}
+
+// identifyHolders completes statuses whose keys alone do not tell who holds the lock.
+//
+// A mover that waits wins the list that the holder does not have, for a moment at each attempt. Its token
+// normally says so. An unmarked one counts as a second holder only if it outlasts an attempt.
+func (a *Admin) identifyHolders(ctx context.Context, locks []*Status, failed []error, op string, names ...string) error {
+	if err := a.inspectReaders(ctx, locks, op, names...); err != nil {
+		return err
+	}
+	unmarked := func(n NodeStatus) bool { return n.Held && slices.Contains(n.holderMarks(), lease.Unmarked) }
+	var doubtful []*Status
+	var theirNames []string
+	for _, s := range locks {
+		if s.TwoHolders && slices.ContainsFunc(s.Nodes, unmarked) {
+			doubtful, theirNames = append(doubtful, s), append(theirNames, s.Name)
+		}
+	}
+	if doubtful == nil {
+		return nil
+	}
+	select {
+	case <-time.After(a.locker.Node.Timeout):
+	case <-ctx.Done(): // readLocks says so
+	}
+	later, err := a.readLocks(ctx, failed, op, theirNames...)
+	if err != nil {
+		return err
+	}
+	for i, s := range doubtful {
+		for node := range s.Nodes {
+			if n := &s.Nodes[node]; unmarked(*n) && later[i].holders()[n.Token()].on == 0 {
+				n.passing = true
+			}
+		}
+		s.conclude(a.locker.Lists)
+	}
+	return nil
 }

@@ -268,6 +268,57 @@ func TestAHolderWithAnotherNumberOfNodesIsReported(t *testing.T) {
 	}
 }
 
+func TestOtherDataIsNoErrorAboutHolders(t *testing.T) {
+	const picture = "mhvXdrZT4jP5T8vBxuvm75.jpg" // like the token of a client with nine nodes
+	for name, c := range map[string]struct {
+		previous, current string
+		ttl               time.Duration
+		want              []admin.Level
+	}{
+		"a file name":        {previous: picture},
+		"a cached file name": {picture, "", time.Hour, []admin.Level{admin.LevelWarning}},
+		"two values":         {previous: "1", current: "2"},
+		"two cached values":  {"1", "2", time.Hour, []admin.Level{admin.LevelWarning}},
+		"two locks":          {"foreign", token.New("next", 1), time.Hour, []admin.Level{admin.LevelError}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMove(t, []int{0}, []int{1})
+			if m.Node(0).Set(job, c.previous, c.ttl); c.current != "" {
+				m.Node(1).Set(job, c.current, c.ttl)
+			}
+			var levels []admin.Level
+			for _, f := range findingsAbout(reportOf(t, m.mover), "holders") {
+				levels = append(levels, f.Level)
+			}
+			assert.Equal(t, c.want, levels, name)
+		})
+	}
+}
+
+func TestTheAttemptOfAWaitingMoverIsNoSecondHolder(t *testing.T) {
+	for name, attempt := range map[string]func(move){
+		"an unmarked token": func(m move) { m.Node(1).Set(job, "drawn by the program", 100*time.Millisecond) },
+		"a reader": func(m move) {
+			m.Node(0).SetDelay(100 * time.Millisecond)
+			go func() { _, _ = m.mover.TryAcquire(context.Background(), job, redlock.WithShared(true)) }()
+			synctest.Wait()
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMove(t, []int{0}, []int{1})
+			acquired(t, m.old, job, redlock.WithOwner("old"))
+			settled(t, m.mover, job)
+			attempt(m)
+			s, err := m.mover.Inspect(t.Context(), job)
+			require.NoError(t, err)
+			require.True(t, s.Nodes[0].Held && s.Nodes[1].Held, name)
+			assert.False(t, s.TwoHolders, name)
+			assert.Equal(t, "old", s.Owner, name)
+			time.Sleep(time.Second)
+		})
+	}
+}
+
 func TestCheckReadsOnlyASampleOfTheKeys(t *testing.T) {
 	t.Parallel()
 	g, err := servers.For(t).Group("", 0, 0)

@@ -39,7 +39,7 @@ var errReadersUnreadable = errors.New("the list of readers could not be read: al
 
 // hasReaders reports whether a node has readers that matter: beside a writer's quorum, they are leftovers.
 func (s *Status) hasReaders(node int) bool {
-	return scripts.IsShared(s.Nodes[node].Token()) && (s.Shared || s.State != StateHeld)
+	return scripts.IsShared(s.Nodes[node].Token()) && (s.Shared || s.State != StateHeld || s.TwoHolders)
 }
 
 // inspectReaders completes the statuses of shared locks. It is a round trip of its own, so that
@@ -71,6 +71,7 @@ func (a *Admin) inspectReaders(ctx context.Context, locks []*Status, op string, 
 			gaps := readerGaps{unreadable: cmp.Or(results[0].Err, err) != nil, unlisted: list.Unlisted, truncated: list.Count > len(list.TTLs)}
 			results = results[1:]
 			s.Nodes[i].gaps, s.Nodes[i].ReaderCount = gaps, list.Count
+			s.Nodes[i].passing = list.Count == 0 && gaps == readerGaps{}
 			s.ReadersIncomplete = s.ReadersIncomplete || gaps != readerGaps{}
 			for value, ttl := range list.TTLs {
 				mark := token.MarkOf(value)
@@ -81,7 +82,10 @@ func (a *Admin) inspectReaders(ctx context.Context, locks []*Status, op string, 
 			s.ReaderCount = max(s.ReaderCount, list.Count, len(readers))
 		}
 		s.Readers, s.answered = mergeReaders(readers, a.locker.Lists), a.locker.Clock.Elapsed()
-		s.conclude(a.locker.Lists) // Only the readers' tokens tell what quorum they need.
+		// Only the readers' tokens tell what quorum they need.
+		if s.conclude(a.locker.Lists); s.State == StateHeld && !s.Shared {
+			s.Readers, s.ReaderCount, s.ReadersIncomplete = nil, 0, false
+		}
 	}
 	return nil
 }

@@ -65,6 +65,8 @@ func (s *Status) holders() map[string]holding {
 // holderMarks returns the marks of the holders on the node. Readers that are not known may have any list.
 func (n *NodeStatus) holderMarks() []lease.Mark {
 	switch {
+	case n.passing: // It may be the attempt of a mover.
+		return []lease.Mark{lease.Mover}
 	case !scripts.IsShared(n.Token()):
 		return []lease.Mark{token.MarkOf(n.Token())}
 	case len(n.marks) == 0 || n.gaps != readerGaps{}:
@@ -91,7 +93,7 @@ func (s *Status) conclude(lists lease.Lists) {
 		// Each of two lists can have a holder. The choice must not depend on TTLs, or Watch would see
 		// the holder change at each renewal.
 		ttl, won := holders[n.Token()].lasts(lists)
-		s.TwoHolders = s.TwoHolders || won && s.State == StateHeld && n.Token() != s.Token()
+		s.TwoHolders = s.TwoHolders || won && s.State == StateHeld && n.Token() != s.Token() && max(ttl, s.TTL) != Forever
 		if won && (s.State != StateHeld || s.Shared) {
 			s.State, s.TTL = StateHeld, ttl
 			s.setToken(n.Token())
@@ -124,9 +126,10 @@ func (s *Status) setToken(value string) {
 }
 
 // compareLists sets s.NodesDiffer if a token on a node is the first to show such a holder. The marker
-// of a shared lock looks like a token, but has no mark.
+// of a shared lock looks like a token, but has no mark. A key that never ends is other data.
 func (s *Status) compareLists(lists lease.Lists, node int, value string) {
-	if mark := token.MarkOf(value); s.NodesDiffer == nil && !scripts.IsShared(value) && lists.Conflicts(mark) {
+	isLock := !scripts.IsShared(value) && s.Nodes[node].TTL != Forever
+	if mark := token.MarkOf(value); s.NodesDiffer == nil && isLock && lists.Conflicts(mark) {
 		s.NodesDiffer = &redlock.NodesDiffer{Names: []string{s.Name}, Owner: token.Owner(value), Ours: lists.Current.Len(), Theirs: int(mark)}
 		s.differsAt = node
 	}

@@ -76,7 +76,8 @@ type Status struct {
 	NodesDiffer *redlock.NodesDiffer `json:",omitempty"`
 
 	// TwoHolders says that each of two lists has a holder of its own: a client with only the previous
-	// list runs beside one with only the new list. Owner and the token are those of one of them.
+	// list runs beside one with only the new list. Owner and the token are those of one of them. If a token does
+	// not tell which lists its client has, it must stay for a node timeout, and the call takes that much longer.
 	TwoHolders bool `json:",omitempty"`
 
 	// Shared says that the holders are readers ([redlock.WithShared]). They count as one holder, whose
@@ -114,6 +115,8 @@ type NodeStatus struct {
 	token secret.Text
 	gaps  readerGaps
 	marks []lease.Mark // those of the readers that the node lists
+	// passing says that a second look has found the holder gone.
+	passing bool
 }
 
 // Token returns the token that a quorum has. In other states, it returns the only token that a node has, or nothing.
@@ -167,7 +170,7 @@ func (a *Admin) inspect(ctx context.Context, op string, names ...string) ([]*Sta
 	if err != nil {
 		return nil, err
 	}
-	if err := a.inspectReaders(ctx, locks, op, names...); err != nil {
+	if err := a.identifyHolders(ctx, locks, failed, op, names...); err != nil {
 		return nil, err
 	}
 	if err := a.addPermitWaiters(ctx, locks, failed, op, names...); err != nil {

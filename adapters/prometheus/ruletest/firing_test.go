@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -200,6 +201,19 @@ var scenarios = []struct {
 			s.work(8 * time.Minute)
 		},
 		[]string{"RedlockNodeUnfit"},
+	},
+	{
+		"a process with one node holds a lock", 3,
+		func(s *scene) {
+			s.cluster.Node(0).Set("job", token.New("web1", 1), time.Hour)
+			s.cluster.Node(1).SetDelay(time.Millisecond)
+			s.cluster.Node(2).SetDelay(time.Millisecond)
+			locker := s.join(s.cluster.Dial)
+			time.Sleep(time.Minute)
+			require.NoError(s, locker.Do(s.Context(), "job", func(context.Context, *redlock.Lock) error { return nil }))
+			time.Sleep(time.Minute)
+		},
+		[]string{"RedlockListsDiffer"},
 	},
 	{
 		"somebody deletes locks that are held", 3,

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -119,27 +120,19 @@ func (b *Board) Examine(report *admin.Report) {
 // A nodeList is some nodes, in the order of their addresses.
 type nodeList []nodeRow
 
-// able returns how many nodes grant locks.
-func (l nodeList) able() (nodes int) {
-	for _, n := range l {
-		if n.state == stateUp {
-			nodes++
+// where returns the nodes for which a condition holds.
+func (l nodeList) where(condition func(nodeRow) bool) (set lease.Set) {
+	for i, n := range l {
+		if condition(n) {
+			set |= 1 << i
 		}
 	}
-	return nodes
+	return set
 }
 
-// margin returns how many more nodes can fail before no majority of the list grants locks.
-func (l nodeList) margin() int { return l.able() - (len(l)/2 + 1) }
-
-// pausedFor returns how long it takes until a majority grants locks. It returns false if the end
-// of all pauses is not enough for that.
-func (l nodeList) pausedFor() (time.Duration, bool) {
-	lacking, pauses := -l.margin(), l.pauses()
-	if lacking <= 0 || lacking > len(pauses) {
-		return 0, lacking <= 0
-	}
-	return pauses[lacking-1], true
+// able returns the nodes that grant locks.
+func (l nodeList) able() lease.Set {
+	return l.where(func(n nodeRow) bool { return n.state == stateUp })
 }
 
 // pauses returns what is left of the pause of each paused node, the shortest first.

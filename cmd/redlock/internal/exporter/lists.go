@@ -2,10 +2,10 @@ package exporter
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -13,45 +13,36 @@ import (
 
 var listNames = map[admin.NodeList]string{admin.ListNew: "new list", admin.ListPrevious: "previous list", admin.ListBoth: "both lists"}
 
-// lists returns the only list, or the new one and then the previous one.
-func (b *Board) lists() []nodeList {
-	if len(b.nodes) == 0 || b.nodes[0].list == "" {
-		return []nodeList{b.nodes}
+func (l nodeList) lists() lease.Lists {
+	return lease.Lists{
+		Current:  l.where(func(n nodeRow) bool { return n.list != admin.ListPrevious }),
+		Previous: l.where(func(n nodeRow) bool { return n.list == admin.ListPrevious || n.list == admin.ListBoth }),
 	}
-	without := func(other admin.NodeList) nodeList {
-		return slices.DeleteFunc(slices.Clone(b.nodes), func(n nodeRow) bool { return n.list == other })
-	}
-	return []nodeList{without(admin.ListPrevious), without(admin.ListNew)}
 }
 
-// margin returns how many more nodes can fail, whichever they are, before no lock can be acquired.
-func (b *Board) margin() int {
-	margin := len(b.nodes)
-	for _, l := range b.lists() {
-		margin = min(margin, l.margin())
-	}
-	return margin
-}
+// margin is [lease.Lists.Margin] for the nodes that grant locks.
+func (l nodeList) margin() (margin, length int) { return l.lists().Margin(l.able()) }
 
-// pausedFor is [nodeList.pausedFor] for a majority of each list.
-func (b *Board) pausedFor() (longest time.Duration, ends bool) {
-	for _, l := range b.lists() {
-		wait, ends := l.pausedFor()
-		if !ends {
-			return 0, false
+// pausedFor returns how long it takes until a quorum grants locks. It returns false if the end
+// of all pauses is not enough for that.
+func (l nodeList) pausedFor() (time.Duration, bool) {
+	for _, wait := range append([]time.Duration{0}, l.pauses()...) {
+		if l.lists().Quorum(l.able() | l.where(func(n nodeRow) bool { return n.state == statePaused && n.pauseLeft() <= wait })) {
+			return wait, true
 		}
-		longest = max(longest, wait)
 	}
-	return longest, true
+	return 0, false
 }
 
 // shortages describes those of two lists in which no majority grants locks.
-func (b *Board) shortages() string {
+func (l nodeList) shortages() string {
 	var texts []string
-	for i, l := range b.lists() {
-		if name := [...]admin.NodeList{admin.ListNew, admin.ListPrevious}[i]; l.margin() < 0 {
-			texts = append(texts, fmt.Sprintf("only %d of %d nodes of the %s grant locks", l.able(), len(l), listNames[name]))
+	name := admin.ListNew
+	for list := range l.lists().All {
+		if able := l.able() & list; !able.MostOf(list) {
+			texts = append(texts, fmt.Sprintf("only %d of %d nodes of the %s grant locks", able.Len(), list.Len(), listNames[name]))
 		}
+		name = admin.ListPrevious
 	}
 	return strings.Join(texts, ", and ")
 }

@@ -48,6 +48,9 @@ func TestTheHeadlineIsTrueForAClientWithBothLists(t *testing.T) {
 				assert.Contains(t, string(page), want)
 			}
 			assert.Contains(t, b.Metrics(), "\nredlock_quorum_margin "+c.margin+"\n")
+			if c.margin == "0" {
+				assert.Contains(t, b.Metrics(), "\nredlock_nodes 1\n", "the alerts accept a margin of 0 for one node")
+			}
 		})
 	}
 }

@@ -36,8 +36,9 @@ func (b *Board) Metrics() string {
 		samples[name] = append(samples[name], fmt.Sprintf(name+labels+" %v\n", append(texts, value)...))
 	}
 	if len(b.nodes) > 0 {
-		add("redlock_nodes", len(b.nodes), "")
-		add("redlock_quorum_margin", b.margin(), "")
+		margin, length := b.nodes.margin()
+		add("redlock_nodes", length, "")
+		add("redlock_quorum_margin", margin, "")
 	}
 	for _, n := range b.nodes {
 		add("redlock_node_up", oneIf(n.state != stateDown), "{node=%q}", n.addr)

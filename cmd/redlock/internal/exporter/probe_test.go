@@ -123,7 +123,7 @@ func TestProbesCauseOneCheckForEachPauseAndSetNoKey(t *testing.T) {
 		serve(t, c, c.Addrs(), redlock.WithTTL(guard), redlock.WithFailoverGuard(guard))
 		n := c.Node(0)
 		// Only a check subscribes.
-		time.Sleep(15 * time.Second)
+		time.Sleep(13 * time.Second)
 		assert.Equal(t, 2, n.CountOf("SUBSCRIBE"), "the first check, and one for the pause")
 
 		time.Sleep(5 * time.Second)

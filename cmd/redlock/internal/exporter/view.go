@@ -47,7 +47,7 @@ func (b *Board) View(search, order string) View {
 	v := View{verdict: b.verdict(), nodes: b.nodes, findings: b.findingRows(), survives: b.survivalRows(), advice: b.adviceRows()}
 	// A process joins a lock's queue only after it has found the lock taken. During a pause or an
 	// outage it just retries, which leaves no trace on the servers.
-	hidesWaiters := len(b.nodes) > 0 && b.margin() < 0
+	hidesWaiters := len(b.nodes) > 0 && !b.nodes.lists().Quorum(b.nodes.able())
 	if hidesWaiters {
 		v.unseen = []verdictRow{{admin.LevelWarning, "Processes may be waiting that are not shown: while no lock can be acquired, they retry without joining a queue."}}
 	}
@@ -214,8 +214,9 @@ func (b *Board) verdict() (rows []verdictRow) {
 	say := func(level admin.Level, format string, args ...any) {
 		rows = append(rows, verdictRow{level: level, text: fmt.Sprintf(format, args...)})
 	}
-	able, margin, pauses := b.nodes.able(), b.margin(), b.nodes.pauses()
-	wait, endsByItself := b.pausedFor()
+	able, pauses := b.nodes.able().Len(), b.nodes.pauses()
+	margin, _ := b.nodes.margin()
+	wait, endsByItself := b.nodes.pausedFor()
 	guard, occasions := "restart", "a server has started"
 	if slices.ContainsFunc(b.findings, func(f admin.Finding) bool { return f.Kind == admin.FindingPaused }) {
 		guard, occasions = "failover", "a failover, a restart, FLUSHALL or its first use"
@@ -226,8 +227,8 @@ func (b *Board) verdict() (rows []verdictRow) {
 		say(admin.LevelWarning, "Looking at the nodes …")
 	case pausesAll: // Locks work again as soon as a quorum of nodes grants them.
 		say(admin.LevelWarning, "The %s guard pauses new locks for another %v, after %s.", guard, wait, occasions)
-	case margin < 0 && len(b.lists()) > 1:
-		say(admin.LevelError, "No lock can be acquired with both lists: %s.", b.shortages())
+	case margin < 0 && b.nodes.lists().Moving():
+		say(admin.LevelError, "No lock can be acquired with both lists: %s.", b.nodes.shortages())
 	case margin < 0:
 		say(admin.LevelError, "No lock can be acquired: only %d of %d nodes grant locks.", able, len(b.nodes))
 	case able < len(b.nodes):
