@@ -272,9 +272,11 @@ func (p *Pool) openAnswering(l *link) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	overdue := time.AfterFunc(p.config.Timeout, next.cut)
+	asking, done := context.WithTimeout(p.ctx, p.config.Timeout)
+	defer done()
+	stop := context.AfterFunc(asking, next.cut)
 	_, err = next.do("EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
-	if !overdue.Stop() || err != nil && !isReply(err) {
+	if !stop() || err != nil && !isReply(err) {
 		next.cut()
 		return nil, ErrTimeout
 	}

@@ -195,12 +195,12 @@ var scenarios = []struct {
 		[]string{"RedlockNodeErrors"},
 	},
 	{
-		"a node evicts keys, and the exporter sees it", 3,
+		"the exporter sees a node that evicts keys, and a holder with other nodes", 3,
 		func(s *scene) {
 			s.joinExporter()
 			s.work(8 * time.Minute)
 		},
-		[]string{"RedlockNodeUnfit"},
+		[]string{"RedlockListsDiffer", "RedlockNodeUnfit"},
 	},
 	{
 		"a process with one node holds a lock", 3,
@@ -280,7 +280,7 @@ func TestTheAlertsFireOnWhatTheyAreForAndOnNothingElse(t *testing.T) {
 // Users feel these, or will after one more failure of a state that lasts. A
 // warning can wait for the morning.
 func TestOnlyWhatUsersFeelWakesSomebody(t *testing.T) {
-	wakes := []string{"RedlockQuorumMarginZero", "RedlockNoQuorum", "RedlockLocksForgotten"}
+	wakes := []string{"RedlockQuorumMarginZero", "RedlockNoQuorum", "RedlockLocksForgotten", "RedlockListsDiffer"}
 	for _, rule := range alerts(t) {
 		assert.Equal(t, slices.Contains(wakes, rule.Alert), rule.Labels["severity"] == "critical", rule.Alert)
 	}
