@@ -285,6 +285,30 @@ func TestTheRestartGuardChecksTheServerAfterNOSCRIPT(t *testing.T) {
 	}
 }
 
+func TestBehindAProxyTheRepliesOfASuccessorDoNotProlongItsPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var restarted atomic.Bool
+		f := serve(t, &fake{
+			info: func(n int) string { return info([]string{"one", "two"}[min(n-1, 1)], 7) },
+			handle: func(n int, _ net.Conn, args []string) string {
+				if n == 1 && args[0] == "EVALSHA" && restarted.Load() {
+					return "-NOSCRIPT\r\n"
+				}
+				return ":1\r\n"
+			},
+		})
+		f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 4); return true }
+		r := f.rig(t, withRestartGuard(4*time.Second))
+		r.mustCall(t, renew())
+		time.Sleep(8 * time.Second) // The successor starts, and loads its data.
+		restarted.Store(true)
+		r.mustCall(t, release("key"))
+		time.Sleep(timeout)
+		r.mustCall(t, acquire("key", "token"))
+	})
+}
+
 func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 	t.Parallel()
 	const stall = 5 * time.Second

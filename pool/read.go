@@ -56,7 +56,10 @@ func (p *Pool) replied(l *link, result Result) bool {
 		retried = p.retryRefusedLocked(l, c, kind)
 		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
 	} else {
-		l.accepted, p.heardAt = true, c.sent // Behind a proxy, an error may be the first word of a successor.
+		// Behind a proxy, a successor answers on the same connection: first with errors, and then with NOSCRIPT.
+		if l.accepted = true; !p.follower.SuspectsRestart() {
+			p.heardAt = c.sent
+		}
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
 			p.master = true
 			retried = p.verifyLateGrantLocked(&c, result)

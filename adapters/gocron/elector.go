@@ -87,7 +87,8 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 }
 
 // Close steps down, which can take as long as the minimum hold. Call it after the scheduler's
-// Shutdown, so that no job is still running, and before closing the redlock.Locker. It is
+// Shutdown, so that no job is still running, and before closing the redlock.Locker. While Shutdown
+// waits for a job, this replica still leads, so jobs that are due run nowhere. Close is
 // idempotent, and always returns nil.
 func (e *Elector) Close() error {
 	e.stop()

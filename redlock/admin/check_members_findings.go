@@ -241,9 +241,9 @@ func (c *crew) delayFinding() Finding {
 	for i := range c.Entries {
 		wait = max(wait, c.Entries[i].DownAfter)
 	}
-	witnesses, setting := "Sentinels", "down-after-milliseconds on each Sentinel"
-	if c.Overseer == node.ByCluster {
-		witnesses, setting = "members", "cluster-node-timeout on each member"
+	witnesses, setting := "Sentinels wait", "down-after-milliseconds on each Sentinel"
+	if c.Overseer == node.ByCluster { // The timeout counts from a ping, which can come half a timeout after the failure.
+		witnesses, setting, wait = "members wait up to", "cluster-node-timeout on each member", wait*3/2
 	}
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "failover",
@@ -252,7 +252,7 @@ func (c *crew) delayFinding() Finding {
 	}
 	survived, hasSuccessor := survivedOutage(c.longestTTL), slices.ContainsFunc(c.Entries, func(e node.Entry) bool { return c.isSuccessor(&e) })
 	if c.longestTTL > 0 && wait > survived && hasSuccessor {
-		f.Seen = fmt.Sprintf("the %s wait %v before a failover, but with a guard of %v a held lock survives an outage of %v",
+		f.Seen = fmt.Sprintf("the %s %v before a failover, but with a guard of %v a held lock survives an outage of %v",
 			witnesses, wait, c.longestTTL, survived.Truncate(100*time.Millisecond))
 	}
 	return f

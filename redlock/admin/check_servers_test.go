@@ -299,7 +299,7 @@ func TestCheckSeesAClusterOfOneShard(t *testing.T) {
 	assert.NotContains(t, s.seen, "failover")
 
 	order(t, shard.Master, "CONFIG SET cluster-node-timeout 30000")
-	assert.Contains(t, look(t, url, opts...).seen["failover"], "the members wait 30s before a failover")
+	assert.Contains(t, look(t, url, opts...).seen["failover"], "the members wait up to 45s before a failover")
 
 	order(t, shard.Master, "ACL SETUSER default -asking")
 	assert.Equal(t, "ASKING is denied by the master "+shard.Master.Addr(), look(t, url, opts...).seen["slots"])
