@@ -53,11 +53,11 @@ func (p *Pool) replied(l *link, result Result) bool {
 	if result.Err != nil {
 		kind := refusal.Of(result.Err)
 		p.noteRedirect(kind)
+		l.mayBeNew = l.mayBeNew || kind == refusal.Busy || kind == refusal.NoScript
 		retried = p.retryRefusedLocked(l, c, kind)
 		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
 	} else {
-		// Behind a proxy, a successor answers on the same connection: first with errors, and then with NOSCRIPT.
-		if l.accepted = true; !p.follower.SuspectsRestart() {
+		if l.accepted = true; !l.mayBeNew {
 			p.heardAt = c.sent
 		}
 		if _, granted := result.Reply.(int64); granted && c.acquires() {

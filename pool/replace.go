@@ -208,7 +208,7 @@ func (p *Pool) openSecond(ctx context.Context, l *link, dial follow.Dialling) {
 	p.mu.Lock()
 	if e.Finding == follow.SameServer {
 		l.replica.Store(next.replica.Load())
-		e.Epoch = next.epoch
+		e.Epoch, l.mayBeNew = next.epoch, false
 	}
 	unused := next
 	if p.handleLocked(l, e).Has(follow.Drain) && p.handOverLocked(ctx, l, next) {

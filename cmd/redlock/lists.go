@@ -30,7 +30,7 @@ func quorumText(s *admin.Status) string {
 }
 
 // twoHolders is the warning for [admin.Status.TwoHolders].
-const twoHolders = "each list has a holder of its own, so old and new processes run side by side"
+const twoHolders = "each list has a holder of its own; unless the key is other data, old and new processes run side by side"
 
 // moveText shows the settings of both lists, so that one that was inherited by mistake stands out, and
 // says whether the new list is ready. Without a move it is empty.

@@ -46,9 +46,6 @@ func (p *Policy) Proving(c Call) bool {
 	return !p.proven(c) && underWay && (p.Failure() == nil || p.conn.proof.failedAt < c.Began)
 }
 
-// SuspectsRestart reports whether the replies on the connection may come from a successor of its server.
-func (p *Policy) SuspectsRestart() bool { return p.conn.proof.awaited != 0 }
-
 func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Redirected }
 
 func (p *Policy) awaitsCheck(c Call) bool {

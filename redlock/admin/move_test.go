@@ -296,11 +296,12 @@ func TestOtherDataIsNoErrorAboutHolders(t *testing.T) {
 }
 
 func TestTheAttemptOfAWaitingMoverIsNoSecondHolder(t *testing.T) {
-	for name, attempt := range map[string]func(move){
-		"an unmarked token": func(m move) { m.Node(1).Set(job, "drawn by the program", 100*time.Millisecond) },
-		"a reader": func(m move) {
+	for name, attempt := range map[string]func(*testing.T, move){
+		"an unmarked token": func(_ *testing.T, m move) { m.Node(1).Set(job, "drawn by the program", 100*time.Millisecond) },
+		"a reader": func(t *testing.T, m move) {
+			t.Helper()
 			m.Node(0).SetDelay(100 * time.Millisecond)
-			go func() { _, _ = m.mover.TryAcquire(context.Background(), job, redlock.WithShared(true)) }()
+			go func() { _, _ = m.mover.TryAcquire(t.Context(), job, redlock.WithShared(true)) }()
 			synctest.Wait()
 		},
 	} {
@@ -308,7 +309,7 @@ func TestTheAttemptOfAWaitingMoverIsNoSecondHolder(t *testing.T) {
 			m := newMove(t, []int{0}, []int{1})
 			acquired(t, m.old, job, redlock.WithOwner("old"))
 			settled(t, m.mover, job)
-			attempt(m)
+			attempt(t, m)
 			s, err := m.mover.Inspect(t.Context(), job)
 			require.NoError(t, err)
 			require.True(t, s.Nodes[0].Held && s.Nodes[1].Held, name)
