@@ -249,7 +249,9 @@ func (p *Pool) testSilence(l *link) {
 	if isReply(err) {
 		err = nil
 	}
-	l.relief.Store(next)
+	if earlier := l.relief.Swap(next); earlier != nil {
+		earlier.cut()
+	}
 	if p.handleAndResume(l, follow.Event{Kind: follow.Tested, Err: err}); next != nil {
 		if sleep(p.ctx, 2*p.config.Timeout); l.relief.CompareAndSwap(next, nil) {
 			next.cut()
