@@ -28,9 +28,7 @@ type client struct {
 	killOnce sync.Once
 	dead     bool // guarded by node.mu: nothing more is taken up
 
-	// Used by the executing goroutine only.
-	subscribed bool // it has subscribed at some time
-	transacted bool // it has sent MULTI at some time
+	subscribed bool // it has subscribed at some time; used by the executing goroutine only
 }
 
 // A request is a command that has arrived.
@@ -116,17 +114,11 @@ func (c *client) execute() {
 		if !ok {
 			return
 		}
-		switch hash, reloaded := c.reloaded(req.args); {
-		case failed:
+		if failed {
 			c.peer.WriteError(errText)
-		case reloaded:
-			c.peer.WriteBulk(hash)
-		default:
-			c.transacted = c.transacted || command == "MULTI"
-			if command == "SUBSCRIBE" || command == "PSUBSCRIBE" {
-				c.subscribed = true
-			}
-			c.process.db.Server().Dispatch(c.peer, req.args)
+		} else {
+			c.subscribed = c.subscribed || command == "SUBSCRIBE" || command == "PSUBSCRIBE"
+			c.process.node.executor.execute(c.process.db.Server(), c.peer, req.args)
 		}
 		c.peer.Flush()
 		if command == "QUIT" {

@@ -13,8 +13,8 @@ import (
 // embedded engine covers as far as a lock needs them.
 const redisVersion = "7.0.15"
 
-// hook runs before each command, and before each that a Lua script calls; the
-// latter with the mutex of miniredis held. It takes node.mu and nothing else.
+// hook runs before each command, and before each that a Lua script calls. The
+// latter may have the mutex of miniredis held. It takes node.mu and nothing else.
 func (p *process) hook(peer *server.Peer, command string, args ...string) bool {
 	n := p.node
 	n.mu.Lock()

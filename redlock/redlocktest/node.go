@@ -30,6 +30,8 @@ type Node struct {
 	addr  string // set when the node starts for the first time, and constant from then on
 	piped bool
 
+	executor *executor
+
 	// life is held by whoever stops or starts the node. It is a channel, not a
 	// mutex, because stopping waits for goroutines.
 	life    chan struct{}
@@ -76,9 +78,10 @@ type process struct {
 
 func newNode() *Node {
 	return &Node{
-		life:   make(chan struct{}, 1),
-		counts: map[string]int{},
-		outer:  map[*server.Peer]struct{}{},
+		executor: newExecutor(),
+		life:     make(chan struct{}, 1),
+		counts:   map[string]int{},
+		outer:    map[*server.Peer]struct{}{},
 	}
 }
 
@@ -353,6 +356,8 @@ func (n *Node) Delete(key string) bool {
 
 // Keys returns the node's keys, sorted.
 func (n *Node) Keys() []string {
+	n.executor.mu.Lock() // not in the middle of a script
+	defer n.executor.mu.Unlock()
 	return n.engine().Keys()
 }
 
@@ -382,7 +387,7 @@ func (n *Node) do(commands ...[]string) any {
 
 	for _, command := range commands {
 		out.Reset()
-		db.Server().Dispatch(peer, command)
+		n.executor.execute(db.Server(), peer, command)
 		peer.Flush()
 	}
 	reply, err := server.ParseReply(bufio.NewReaderSize(&out, out.Len()))
