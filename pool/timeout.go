@@ -24,10 +24,11 @@ type timing struct {
 	late     bool // the node has had its time, too
 }
 
-// setupTimeLocked returns by how much the timeout of a new call is extended, because it must first wait
-// for a proof or for a new connection. Only a wait that is known to be normal for this node counts.
+// setupTimeLocked returns by how much the failover guard extends the timeout of a new call, because it must
+// first wait for a proof or for a new connection. Only a wait that is known to be normal for this node counts.
 func (p *Pool) setupTimeLocked(c *Call) (setup time.Duration) {
 	switch {
+	case p.config.FailoverGuard == 0:
 	case p.link == nil && p.state == Connecting:
 		setup = p.follower.ConnectTime()
 	case p.link != nil && p.follower.MaySend(c.follow()) == follow.Unproven:

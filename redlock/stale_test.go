@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -105,5 +106,26 @@ func TestARepeatedAttemptIsNotRefusedForTheKeyOfTheFirst(t *testing.T) {
 		epoch.Add(1)
 
 		requireHolders(t, c, acquired(t, l, job), 2)
+	})
+}
+
+// Only the failover guard extends a timeout by what connecting usually takes.
+func TestASlowConnectInThePastDoesNotProlongASingleAttempt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const timeout = redlock.DefaultNodeTimeout
+		c := newCluster(t, 1)
+		tap := harness.NewWiretap(c)
+		tap.OnDial(func(string) error { time.Sleep(3 * timeout); return nil })
+		l := coldLocker(t, c, redlock.WithDialer(tap.Dial))
+		k, err := l.Acquire(t.Context(), job)
+		require.NoError(t, err)
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(5 * time.Second)
+
+		require.NoError(t, c.Node(0).Restart())
+		synctest.Wait()
+		require.LessOrEqual(t, harness.Took(func() { _, err = l.TryAcquire(t.Context(), job) }), 2*timeout)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(5 * time.Second) // for the last connection
 	})
 }

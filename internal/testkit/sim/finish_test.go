@@ -18,6 +18,8 @@ const (
 	// progress is how soon everybody who waits has had the lock once, when a
 	// majority is well and nobody holds it for longer than a few milliseconds.
 	progress = 2 * time.Second
+	// recheck is how much longer a waiter may take whose wake-up is lost.
+	recheck = 5 * time.Second
 	// handover is how soon somebody who waits has the lock once it was released,
 	// on a network that works, however seldom they poll.
 	handover = 25 * time.Millisecond
@@ -97,13 +99,16 @@ func (w *world) open() []*process {
 // everybodyGetsIt judges progress: all want the same lock, and one of them is a
 // newcomer.
 func (w *world) everybodyGetsIt(r *rand.Rand) {
-	began := time.Now()
+	began, limit := time.Now(), progress
+	if w.misled { // A subscription may still lead to another node than the one at which its client queues.
+		limit += w.byAll(recheck)
+	}
 	var all sync.WaitGroup
 	for _, p := range w.open() {
 		options := w.role(r, redlock.WithOutageTolerance(progress))
 		holds := between(r, 0, 3*time.Millisecond)
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), progress)
+			ctx, cancel := context.WithTimeout(context.Background(), limit)
 			defer cancel()
 			h := &holder{process: p, ttl: w.within(time.Second)}
 			c := w.begin(p, "Acquire", allNames[:1])

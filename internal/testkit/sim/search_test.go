@@ -86,8 +86,10 @@ func (s *search) inBubble(t *testing.T, seed uint64) (r *record) {
 func (s *search) require(t *testing.T, found *record) {
 	t.Helper()
 	if found != nil {
-		t.Fatalf("%s\nplay it again: go test ./internal/testkit/sim -run '^%s$' -seed %d -histories 1 -count 20\n%v",
-			found.violation, s.test, found.seed, found)
+		// The history is long, and a log may keep only its beginning or its end.
+		summary := fmt.Sprintf("%s\nplay it again: go test ./internal/testkit/sim -run '^%s$' -seed %d -histories 1 -count 20",
+			found.violation, s.test, found.seed)
+		t.Fatalf("%s\n%v\n%s", summary, found, summary)
 	}
 }
 
