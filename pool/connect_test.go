@@ -158,19 +158,20 @@ func TestAProcessThatLacksCPUDoesNotBlameTheNode(t *testing.T) {
 func TestAnUnusedPoolGivesItsConnectionBackWhenTheServerEndsIt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		runID func(n int) string
-		guard time.Duration
-		open  int
+		runID          func(n int) string
+		guard, connect time.Duration
+		open           int
 	}{
-		"the same server":            {func(int) string { return "one" }, time.Second, 0},
-		"a restart is noticed early": {strconv.Itoa, time.Second, 1},
-		"no run id":                  {func(int) string { return "" }, 0, 0},
-		"no run id, so a late connection would pause": {func(int) string { return "" }, time.Second, 1},
+		"the same server":            {func(int) string { return "one" }, time.Second, timeout / 4, 0},
+		"connecting is slow":         {func(int) string { return "one" }, time.Second, 3 * timeout / 4, 1},
+		"a restart is noticed early": {strconv.Itoa, time.Second, 0, 1},
+		"no run id":                  {func(int) string { return "" }, 0, 0, 0},
+		"no run id, so a late connection would pause": {func(int) string { return "" }, time.Second, 0, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := serve(t, &fake{info: func(n int) string {
-					time.Sleep(time.Duration(n-1) * 3 * timeout / 4) // The third connection outlasts the node timeout.
+					time.Sleep(time.Duration(min(n-1, 1)) * test.connect) // The first connection is quick.
 					return info(test.runID(n), 1_000_000)
 				}})
 				r := f.rig(t, withRestartGuard(test.guard))

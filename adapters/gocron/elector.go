@@ -34,7 +34,7 @@ type Elector struct {
 	term     *redlock.Lock // It is nil unless this replica leads.
 	refusal  error         // It says why term is nil.
 	lastRun  time.Time     // It is when IsLeader last let a job run.
-	lastSkip time.Time     // It is when IsLeader last left a job to another leader.
+	lastSkip time.Time     // It is when the last job was due that IsLeader left to another leader.
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -74,12 +74,13 @@ func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts
 // It sends nothing, and waits only for the first election, so that a job that starts with the
 // scheduler is not skipped on all replicas.
 func (e *Elector) IsLeader(ctx context.Context) error {
+	due := time.Now()
 	select {
 	case <-e.decided:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	err := e.admit()
+	err := e.admit(due)
 	if err != nil && !errors.Is(err, redlock.ErrTaken) {
 		e.settings.logger.ErrorContext(ctx, "job skipped: no leader is known", "name", e.name, "reason", err)
 	}
@@ -189,14 +190,14 @@ func (e *Elector) set(term *redlock.Lock, refusal error) (lastRun time.Time) {
 	return e.lastRun
 }
 
-// admit returns nil if a job may start now.
-func (e *Elector) admit() error {
+// admit returns nil if a job that was due at that time may start now.
+func (e *Elector) admit(due time.Time) error {
 	e.mu.Lock()
 	term, refusal := e.term, e.refusal
 	if term != nil {
 		e.lastRun = time.Now()
 	} else if errors.Is(refusal, redlock.ErrTaken) {
-		e.lastSkip = time.Now()
+		e.lastSkip = due
 	}
 	e.mu.Unlock()
 	if term == nil {
