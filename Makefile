@@ -30,15 +30,18 @@ MODULES := $(shell { git ls-files --cached --others --exclude-standard -- go.mod
 # synctest bubble that look at a due timer at the same moment share one of its contexts.
 RACE := $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v $$(go env CC) >/dev/null && echo -race -cpu=1)
 
-# What a caller may add, as in: make test-unit TESTFLAGS='-run Renew -v'
+# What a caller may add, as in: make test MODULES=. TESTFLAGS='-run Renew -v'
 TESTFLAGS  ?=
 BENCHFLAGS ?=
 
-# -short leaves out the fault matrix, the histories and the examples on real nodes. Many tests wait for servers, so more run at once
-# than there are cores. What tests allocate is garbage at once: to collect it less often saves a third of the time.
-TEST = GOGC=400 go test -short -shuffle=on -p=3 -parallel=5 -timeout=20m $(TESTFLAGS)
+# Many tests wait, so more run at once than there are cores. What tests allocate is garbage at once: to collect it less
+# often saves a third of the time.
+TEST = GOGC=400 go test -shuffle=on -p=3 -parallel=5 -timeout=20m $(TESTFLAGS)
 
-# The kinds of real nodes on which all is tested: the one that is demanded, or those that there are.
+# All but the module whose tests are all on real servers.
+UNIT_MODULES := $(filter-out integration,$(MODULES))
+
+# The kinds of real nodes on which every fault is tried: the one that is demanded, or those that there are.
 BACKENDS = $(or $(REDLOCK_TEST_BACKEND),$(shell cd integration && go run ./cmd/backend -real),embedded)
 
 # each_module runs a command in every module, or in those of a third argument, and names the module, for most Go commands do not.
@@ -61,39 +64,30 @@ demo: ## see a lock survive the loss of nodes; needs nothing but Go
 	go run ./cmd/redlock demo
 
 .PHONY: test
-test: plan check-go backend ## test each behaviour of every module once, in about five minutes on two cores
-	@$(MAKE) --no-print-directory --keep-going --jobs=3 $(MODULES:%=test/%)
+test: check-go ## test each behaviour without a server, in about a minute
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 $(UNIT_MODULES:%=test/%)
 
-# Side by side, as some modules wait while others compute.
-.PHONY: $(MODULES:%=test/%)
-$(MODULES:%=test/%): test/%:
-	@cd $* && $(TEST) ./...
+# Side by side, as some modules wait while others compute. Under -short no test starts a server.
+.PHONY: $(UNIT_MODULES:%=test/%)
+$(UNIT_MODULES:%=test/%): test/%:
+	@cd $* && $(TEST) -short ./...
 
-.PHONY: plan
-plan:
-	@echo "make test: $(words $(MODULES)) modules, quick tests only, about five minutes on two cores (the rest: make test-all)"
+.PHONY: test-servers
+test-servers: check-go race-note ## test on real servers too, and with the race detector, in about a quarter of an hour
+	@$(call each_module,test $(RACE),$(TEST) $(RACE) ./...,$(UNIT_MODULES))
+	@$(MAKE) --no-print-directory test-integration
 
-.PHONY: test-unit
-test-unit: check-go ## the same for the root module alone; needs neither Docker nor redis-server
-	$(TEST) ./...
+# Failovers need a machine that is not overloaded, so the packages that have them run after the others, one at a time.
+FAILOVERS := cluster endurance failover
 
 .PHONY: test-integration
-test-integration: check-go backend ## the same for real nodes alone (REDLOCK_TEST_BACKEND=process|container|embedded)
-	cd integration && $(TEST) ./...
+test-integration: check-go backend ## the part of test-servers that uses whole setups (REDLOCK_TEST_BACKEND=container|process|embedded)
+	cd integration && go test -count=1 -p=3 -parallel=5 -timeout=20m $(TESTFLAGS) $$(go list ./... | grep -v $(FAILOVERS:%=-e '/%$$'))
+	cd integration && go test -count=1 -p=1 -timeout=20m $(TESTFLAGS) $(FAILOVERS:%=./%)
 
-.PHONY: test-all
-test-all: check-go race-note ## the rest: the race detector, every fault, every state, long histories, deliberate bugs
-	@export REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)); $(call each_module,test $(RACE),$(TEST) $(RACE) ./...)
-	@for backend in $(BACKENDS); do \
-		echo "==> faults and histories on nodes of kind $$backend, after $$SECONDS s"; \
-		(cd integration && REDLOCK_TEST_BACKEND=$$backend go test -count=1 -timeout=20m $(TESTFLAGS) ./matrix ./history) || exit 1; \
-	done
-	cd integration && REDLOCK_TEST_BACKEND=$(firstword $(BACKENDS)) go test -count=1 -timeout=20m $(TESTFLAGS) . ./conformance ./endurance ./recipes
-	cd integration && go test -count=1 -p=1 -timeout=20m $(TESTFLAGS) ./failover ./cluster
-	go test -count=1 -timeout=20m $(TESTFLAGS) ./cmd/redlock ./redlock/semaphore
-	go test -timeout=40m ./internal/lease -everything
-	@$(MAKE) --no-print-directory soak HISTORIES=4000
-	@$(MAKE) --no-print-directory mutants MUTANTFLAGS='-trust $(MUTANTFLAGS)'
+.PHONY: explore
+explore: check-go ## visit every state that a few clients and nodes can reach, and see that deliberate bugs are found there
+	go test -count=1 -timeout=0 ./internal/lease -everything
 
 .PHONY: fault-matrix
 fault-matrix: check-go ## try every fault on real nodes, and print the matrix
@@ -112,6 +106,7 @@ HISTORIES ?= 100000
 
 .PHONY: soak
 soak: check-go ## judge HISTORIES (100000) random histories in virtual time, as many of fencing alone, and some of upgrades, held locks, slowness, turns and jobs
+	GOGC=400 go test -count=1 -timeout=0 $(TESTFLAGS) ./internal/testkit/sim ./pool ./redlock ./redlock/semaphore
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^(TestPromises|TestFencing)$$' $(TESTFLAGS) -histories $(HISTORIES)
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestAnUpgradeByTheManualCostsNoLock$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 40 + 1))
 	go test ./internal/testkit/sim -count=1 -timeout=0 -v -run '^TestHeldLocksAreKept$$' $(TESTFLAGS) -histories $$(($(HISTORIES) / 400 + 1))
@@ -236,7 +231,7 @@ check-go:
 		(cd "$$module" && go list -m >/dev/null) || { \
 			echo "module $$module needs Go $$(awk '$$1 == "go" {print $$2}' "$$module/go.mod"), but this is $$(go env GOVERSION)" \
 				"with GOTOOLCHAIN=$$(go env GOTOOLCHAIN), and no newer toolchain could be had; install one" \
-				"(the library alone: make test-unit MODULES=.)" >&2; \
+				"(the library alone: make test MODULES=.)" >&2; \
 			exit 1; }; \
 	done
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -23,10 +22,8 @@ func TestTheReportIsWellFormed(t *testing.T) {
 
 // TestAHandOffIsMeasured keeps the scenes from rotting: nothing but the command plays them otherwise.
 func TestAHandOffIsMeasured(t *testing.T) {
+	servers.For(t) // It skips the test where there may be no servers.
 	c, err := startCluster(3)
-	if errors.Is(err, servers.ErrNotInstalled) {
-		t.Skip(err)
-	}
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -58,9 +55,6 @@ func TestTheMachineIsIdleOnlyIfSamplesSaySo(t *testing.T) {
 
 // A peer whose release returned early would look faster than it is.
 func TestEveryPeerHoldsAKeyUntilItsReleaseReturns(t *testing.T) {
-	if _, err := servers.Binary(); err != nil {
-		t.Skip(err)
-	}
 	s, err := servers.For(t).Server()
 	require.NoError(t, err)
 	keys := func() any {

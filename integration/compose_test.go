@@ -25,9 +25,6 @@ var composeCommands = [][]string{{"docker", "compose"}, {"docker-compose"}}
 // TestTheComposeFileRunsTheQuickStart starts the file that users are told to start, with what they have to start
 // it, and runs examples/quickstart on it.
 func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts containers; the quick start and the configuration have tests of their own")
-	}
 	image, err := nodes.Image()
 	require.NoError(t, err)
 	if image == "" {

@@ -20,9 +20,6 @@ import (
 // The machine may be busy, so this only finds out whether the throughput comes back
 // at all. internal/testkit/sim has the figures, in virtual time.
 func TestTheThroughputComesBackAfterAllNodesHaveHung(t *testing.T) {
-	if testing.Short() {
-		t.Skip("loads the machine; the simulation tests load, too")
-	}
 	c := nodes.Start(t, 3)
 	c.Require(nodes.Pausing)
 	var won atomic.Int64

@@ -20,9 +20,6 @@ import (
 
 // A new user copies from one page after the other, so what the README exports must suit every later page.
 func TestTheFirstPagesWorkInOneShellOnOneNewServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the guards of the README and the guide pause for 95 seconds")
-	}
 	t.Parallel()
 	server, err := servers.For(t).Server()
 	require.NoError(t, err)

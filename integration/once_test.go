@@ -73,9 +73,6 @@ func TestAJobIsNotRepeatedWithinTheWindowAfterItsRunnerWasKilled(t *testing.T) {
 }
 
 func TestAJobRunsOnceOnAReplicaThatWasPromotedUnnoticed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("two pauses take half a minute")
-	}
 	t.Parallel()
 	lab := servers.For(t)
 	master, err := lab.Server()

@@ -41,13 +41,6 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	if text := os.Getenv(fleetMember); text != "" {
-		if err := playMember(text); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
 	end := nodes.KeepSpares()
 	status := m.Run()
 	if err := end(); err != nil {

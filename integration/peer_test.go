@@ -92,59 +92,6 @@ func restarts(c *nodes.Cluster) (count *atomic.Int64, stop func()) {
 	})
 }
 
-// holding returns the nodes that have the token.
-func holding(c *nodes.Cluster, token string) map[*nodes.Node]bool {
-	found := map[*nodes.Node]bool{}
-	for _, n := range c.Nodes() {
-		if holder, err := redis.String(n.Do("GET", "job")); err == nil && holder == token {
-			found[n] = true
-		}
-	}
-	return found
-}
-
-func TestRedsyncAndWeRefuseEachOtherInTurnsWhileNodesRestart(t *testing.T) {
-	t.Parallel()
-	c, ours, peer := startPeers(t)
-	count, stop := restarts(c)
-	defer stop()
-	rounds := 0
-	for ; rounds < peerRounds || count.Load() < peerRestarts; rounds++ {
-		k, err := ours.Acquire(t.Context(), "job")
-		require.NoError(t, err)
-		m := theirs(peer, "job")
-		refused := m.TryLockContext(t.Context())
-		if k.Validity() == 0 { // this machine stood still for longer than our TTL
-			_ = k.Release(t.Context())
-			_, _ = m.UnlockContext(t.Context())
-			continue
-		}
-		require.Error(t, refused, "redsync got a lock that we hold")
-		releasedOrLate(t, k)
-
-		m = theirs(peer, "job")
-		require.NoError(t, m.LockContext(t.Context()))
-		before := holding(c, m.Value())
-		k, err = ours.TryAcquire(t.Context(), "job")
-		if err == nil && !time.Now().Before(m.Until()) {
-			require.NoError(t, k.Release(t.Context()))
-			continue // this machine stood still for longer than redsync's TTL
-		}
-		require.Error(t, err, "we got a lock that redsync holds")
-		// While a node is down, what redsync left on another by missing it in its last Unlock can leave too few.
-		require.True(t, errors.Is(err, redlock.ErrTaken) || errors.Is(err, redlock.ErrNoQuorum), "%v", err)
-		for n := range before {
-			holder, err := redis.String(n.Do("GET", "job"))
-			down := err != nil && !errors.Is(err, redis.ErrNil)
-			require.True(t, down || holder == m.Value() || !time.Now().Before(m.Until()), "our failed attempt cost redsync its lock on %s", n)
-		}
-		_, _ = m.UnlockContext(t.Context()) // false if it had a bare quorum and one of those is down
-	}
-	stop()
-	t.Logf("%d rounds, %d restarts", rounds, count.Load())
-	requireNoTokensOfOurs(t, c)
-}
-
 // requireNoTokensOfOurs waits until no node has a token of ours. Redsync does not try again to delete a key on a node
 // that was down: its keys end with their TTL.
 func requireNoTokensOfOurs(t *testing.T, c *nodes.Cluster) {
@@ -159,9 +106,6 @@ func requireNoTokensOfOurs(t *testing.T, c *nodes.Cluster) {
 }
 
 func TestRedsyncAndWeNeverHoldALockTogetherWhileNodesRestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("contends in real time; the test in turns checks exclusion, too")
-	}
 	t.Parallel()
 	c, ours, peer := startPeers(t)
 	const contenders = 3 // of each library

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -81,4 +83,17 @@ func heap() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
+}
+
+// commands returns how many commands the nodes have executed, those of scripts included.
+func commands(tb testing.TB, c *nodes.Cluster) (sum int) {
+	tb.Helper()
+	for _, n := range c.Nodes() {
+		text, err := redis.String(n.Do("INFO", "stats"))
+		require.NoError(tb, err)
+		processed, ok := info.Parse(text).Int("total_commands_processed")
+		require.True(tb, ok)
+		sum += int(processed)
+	}
+	return sum
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -168,7 +169,7 @@ func TestAnOutageIsToleratedForAsLongAsAsked(t *testing.T) {
 			20 * time.Second:                 {redlock.WithOutageTolerance(20 * time.Second)},
 			20*time.Second + time.Nanosecond: {redlock.WithOutageTolerance(20*time.Second + 1), redlock.WithRetryDelay(1, time.Second)},
 		} {
-			if testing.Short() && tolerance >= 20*time.Second && fault != "stopped" {
+			if (testing.Short() || harness.Raced) && tolerance >= 20*time.Second && fault != "stopped" {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s %v", fault, tolerance), func(t *testing.T) {

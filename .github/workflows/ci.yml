@@ -53,7 +53,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with: {go-version: "${{ matrix.go }}"}
-      - run: make test-unit MODULES=.
+      - run: make test MODULES=.
   vulnerabilities:
     runs-on: ubuntu-24.04
     steps:

@@ -71,9 +71,6 @@ func TestAFailedMasterAffectsOnlyItsNamesUntilItIsReplaced(t *testing.T) {
 
 func TestAClusterHasOneVoteAmongNodesOfOtherKinds(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starting Sentinels and a cluster takes seconds")
-	}
 	c, lab := start(t, 0), servers.For(t)
 	plain, err := lab.Server()
 	require.NoError(t, err)
@@ -99,9 +96,6 @@ func TestAClusterHasOneVoteAmongNodesOfOtherKinds(t *testing.T) {
 
 func TestTheFirstAttemptGetsPastFailedMembersOfTheURL(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("a frozen member costs a node timeout")
-	}
 	c := start(t, 0)
 	suspectAfter(t, time.Hour, c.Shards...) // the last master stays up without a majority
 	killed, frozen, alive := c.Shards[0].Master, c.Shards[1].Master, c.Shards[2].Master

@@ -27,9 +27,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, goleak.IgnoreCurrent()) }
 // start returns a cluster whose members are too patient to fail over because the machine is busy.
 func start(t *testing.T, replicas int) *servers.Cluster {
 	t.Helper()
-	if replicas > 0 && testing.Short() {
-		t.Skip("a cluster with replicas takes seconds")
-	}
 	c, err := servers.For(t).Cluster(shards, replicas, "cluster-require-full-coverage no", "cluster-replica-validity-factor 0")
 	require.NoError(t, err)
 	suspectAfter(t, 10*time.Second, c.Shards...)

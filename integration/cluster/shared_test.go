@@ -18,9 +18,6 @@ import (
 const readerTTL = 2 * time.Second
 
 func TestReadersKeepWritersOutWhileTheirSlotIsHalfMovedAndAfterwards(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for several TTLs")
-	}
 	t.Parallel()
 	c := start(t, 0)
 	// The cases mostly wait, so all run at once, which t.Parallel would not allow.

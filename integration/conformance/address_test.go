@@ -40,9 +40,6 @@ func TestAnAddressPoolReachesEveryKindOfNode(t *testing.T) {
 		c := nodes.Start(t, 1, nodes.WithTLS(), nodes.WithACL("locker", "p:ss, word", "~*", "&*", "+@all"))
 		requireExclusion(t, c.URLs()[0], redlock.WithTLSConfig(c.TLSConfig()))
 	})
-	if testing.Short() {
-		return // Starting Sentinels and a cluster takes seconds.
-	}
 	t.Run("Sentinels", func(t *testing.T) {
 		g, err := servers.For(t).Group("locks", 0, 3)
 		require.NoError(t, err)

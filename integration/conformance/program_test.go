@@ -15,9 +15,6 @@ import (
 )
 
 func TestAProgramWorksWithNothingButItsImportsChanged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds two programs; the scenarios compare the libraries, too")
-	}
 	t.Parallel()
 	c := nodes.Start(t, 1)
 	if c.Kind() == nodes.Embedded {

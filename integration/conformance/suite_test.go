@@ -41,9 +41,6 @@ var changes = strings.NewReplacer(
 // redsync's tests come from the module cache, with other import paths, and are laid over our package: they look at
 // unexported fields, so they have to be inside.
 func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs another suite; the scenarios compare the libraries, too")
-	}
 	cluster := nodes.Start(t, 8)
 	theirs, ours := dir(t, theirModule), dir(t, ourPackage)
 	overlay := map[string]string{}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/testkit/witness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/leader"
 	"github.com/redquorum/go-redlock/redlock/semaphore"
@@ -49,7 +50,7 @@ type size struct {
 	CleanupsPending int
 }
 
-var uses = []func(context.Context, *redlock.Locker, witness){
+var uses = []func(context.Context, *redlock.Locker, witness.Client){
 	oneLock, severalLocks, oneAttempt, lead, onePermit, readOrWrite, readOrWrite,
 }
 
@@ -96,7 +97,7 @@ func playClient(text string) error {
 		defer conn.Close()
 		workers.Go(func() {
 			for ctx.Err() == nil {
-				work(ctx, locker, witness{conn, fmt.Sprint(c.Name, ".", i)})
+				work(ctx, locker, witness.Client{Conn: conn, Name: fmt.Sprint(c.Name, ".", i)})
 				time.Sleep(rand.N(100 * time.Millisecond))
 			}
 		})
@@ -126,54 +127,54 @@ func someWork() time.Duration {
 
 // What goes wrong shows in the witness, or in the throughput.
 
-func oneLock(ctx context.Context, l *redlock.Locker, w witness) {
+func oneLock(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	_ = l.Do(ctx, anyName(), func(_ context.Context, lock *redlock.Lock) error {
-		return w.visit(lock, someWork())
+		return w.Visit(lock, someWork())
 	}, redlock.WithMaxWait(rand.N(5*time.Second)+time.Millisecond))
 }
 
-func readOrWrite(ctx context.Context, l *redlock.Locker, w witness) {
+func readOrWrite(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	reads := rand.N(5) > 0
 	_ = l.Do(ctx, anySharedName(), func(ctx context.Context, lock *redlock.Lock) error {
-		err := w.visit(lock, someWork())
+		err := w.Visit(lock, someWork())
 		for err == nil && ctx.Err() == nil && rand.N(3) == 0 { // The witness learns of renewals.
-			err = w.visit(lock, someWork())
+			err = w.Visit(lock, someWork())
 		}
 		return err
 	}, redlock.WithShared(reads), redlock.WithFencing(!reads), redlock.WithMaxWait(rand.N(10*time.Second)+time.Millisecond))
 }
 
-func severalLocks(ctx context.Context, l *redlock.Locker, w witness) {
+func severalLocks(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	lock, err := l.AcquireAll(ctx, []string{anyName(), anyName()})
 	if err != nil {
 		return
 	}
-	_ = w.visit(lock, someWork())
+	_ = w.Visit(lock, someWork())
 	_ = lock.Renew(ctx)
 	if rand.N(20) > 0 { // else the TTL ends it
 		_ = lock.Release(context.WithoutCancel(ctx))
 	}
 }
 
-func oneAttempt(ctx context.Context, l *redlock.Locker, w witness) {
+func oneAttempt(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	lock, err := l.TryAcquire(ctx, anyName())
 	if err != nil {
 		return
 	}
-	_ = w.visit(lock, someWork())
+	_ = w.Visit(lock, someWork())
 	_ = lock.Release(context.WithoutCancel(ctx))
 }
 
-func onePermit(ctx context.Context, l *redlock.Locker, w witness) {
+func onePermit(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	_ = semaphore.Do(ctx, l, "export", 3, func(_ context.Context, permit *redlock.Lock) error {
-		return w.visit(permit, someWork())
+		return w.Visit(permit, someWork())
 	}, redlock.WithMaxWait(rand.N(5*time.Second)+time.Millisecond))
 }
 
-func lead(ctx context.Context, l *redlock.Locker, w witness) {
+func lead(ctx context.Context, l *redlock.Locker, w witness.Client) {
 	_ = leader.Run(ctx, l, "leader", func(ctx context.Context, term *redlock.Lock) error {
 		for ctx.Err() == nil && rand.N(20) > 0 {
-			if err := w.visit(term, 10*time.Millisecond); err != nil {
+			if err := w.Visit(term, 10*time.Millisecond); err != nil {
 				return err
 			}
 			time.Sleep(50 * time.Millisecond)

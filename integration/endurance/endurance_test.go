@@ -122,9 +122,6 @@ func (p *process) end(t *testing.T, how syscall.Signal) {
 }
 
 func TestAnHourOfEverything(t *testing.T) {
-	if testing.Short() {
-		t.Skip("for make test-all and make hour")
-	}
 	var setups sync.WaitGroup // not t.Parallel, which would run only as many at once as there are cores
 	for name, start := range map[string]func(*testing.T) setup{
 		"five nodes": independentNodes, "Sentinels": sentinelGroup, "cluster": redisCluster, "guarded cluster": guardedCluster,

@@ -69,9 +69,6 @@ func TestTheGuardKeepsOneHolderOnACluster(t *testing.T) {
 // begin skips a short run, and logs how to repeat a long one.
 func begin(t *testing.T) *rand.Rand {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("waits out real failovers")
-	}
 	require.Positive(t, *rigs, "-rigs")
 	require.Positive(t, *accidents, "-accidents")
 	seed := cmp.Or(*seed, rand.Uint64())

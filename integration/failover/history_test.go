@@ -26,9 +26,6 @@ var (
 )
 
 func TestTheGuardKeepsOneHolderThroughRandomHistories(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits out real failovers")
-	}
 	if sentinelSetup(t) != accident.Network {
 		t.Skip("needs a network that can be cut")
 	}

@@ -158,9 +158,6 @@ func play(t *testing.T, c *nodes.Cluster, m mix, strike func(n *nodes.Node), opt
 // long skips a test in a quick run.
 func long(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("histories on real nodes are for make test-all")
-	}
 }
 
 // sleepy is for how long a node is down or hangs: mostly shorter than a TTL, sometimes longer.

@@ -50,9 +50,6 @@ func TestTheTableHasEveryCellOnce(t *testing.T) {
 }
 
 func TestFaultMatrix(t *testing.T) {
-	if testing.Short() {
-		t.Skip("every fault on five nodes takes minutes")
-	}
 	kind, err := nodes.Backend()
 	require.NoError(t, err)
 	if kind == nodes.Embedded {

@@ -176,9 +176,8 @@ type driver interface {
 	resume(ctx context.Context) error
 	disconnect(ctx context.Context) error
 	reconnect(ctx context.Context) error
-	// owns says whether the server that answers at the address, with the process id it reports, may be this
-	// one, and fails when this one is known to have ended.
-	owns(processID int) error
+	// alive returns errEnded if the server is known to have ended.
+	alive() error
 	// log is the end of what the server printed, for error messages.
 	log() string
 }

@@ -388,9 +388,7 @@ func (c *containerNode) reconnect(ctx context.Context) error {
 	return err
 }
 
-// owns asks the engine, as the port of a container is the engine's while the container runs: no stranger can
-// answer there.
-func (c *containerNode) owns(int) error {
+func (c *containerNode) alive() error {
 	id, _ := c.id()
 	if id == "" {
 		return errEnded

@@ -81,9 +81,6 @@ func (e *embedded) resume(context.Context) error {
 func (e *embedded) disconnect(context.Context) error { return errUnsupported }
 func (e *embedded) reconnect(context.Context) error  { return errUnsupported }
 
-// owns takes whatever answers for the node: it is in this very process.
-func (e *embedded) owns(int) error {
-	return nil
-}
+func (e *embedded) alive() error { return nil }
 
 func (e *embedded) log() string { return "an embedded node keeps no log" }

@@ -31,16 +31,12 @@ func ChooseWith(demanded, image string, noImage error, binary string, noBinary e
 	return c.kind, c.String(), err
 }
 
-// Processes returns the process ids of the servers of a cluster of processes, and the directories of their
-// files.
-func (c *Cluster) Processes() map[int]string {
-	processes := map[int]string{}
+// PIDs returns the process ids of the servers of a cluster of processes.
+func (c *Cluster) PIDs() (pids []int) {
 	for _, n := range c.nodes {
-		if p := n.driver.(*process); p.alive() != nil {
-			processes[p.alive().PID()] = p.dir
-		}
+		pids = append(pids, n.driver.(*process).server.PID())
 	}
-	return processes
+	return pids
 }
 
 // ContainerIDs returns the ids of the containers of a cluster of containers.

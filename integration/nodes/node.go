@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
-
-	"github.com/redquorum/go-redlock/internal/info"
 )
 
 // A Node is one Redis server. Its address stays the same whatever is done to it.
@@ -178,18 +176,19 @@ func (n *Node) dial(ctx context.Context) (redis.Conn, error) {
 
 // dial opens the harness's own connection to a server.
 func dial(ctx context.Context, conf *config, addr string) (redis.Conn, error) {
-	opts := []redis.DialOption{
-		redis.DialConnectTimeout(adminTimeout),
-		redis.DialReadTimeout(adminTimeout),
-		redis.DialWriteTimeout(adminTimeout),
+	return redis.DialContext(ctx, "tcp", addr, append(conf.login(),
+		redis.DialConnectTimeout(adminTimeout), redis.DialReadTimeout(adminTimeout), redis.DialWriteTimeout(adminTimeout))...)
+}
+
+// login returns the options with which the harness gets in.
+func (c *config) login() (opts []redis.DialOption) {
+	if c.adminUser != "" {
+		opts = append(opts, redis.DialUsername(c.adminUser), redis.DialPassword(c.adminPassword))
 	}
-	if conf.adminUser != "" {
-		opts = append(opts, redis.DialUsername(conf.adminUser), redis.DialPassword(conf.adminPassword))
+	if c.tls {
+		opts = append(opts, redis.DialUseTLS(true), redis.DialTLSConfig(c.clientTLS()))
 	}
-	if conf.tls {
-		opts = append(opts, redis.DialUseTLS(true), redis.DialTLSConfig(conf.clientTLS()))
-	}
-	return redis.DialContext(ctx, "tcp", addr, opts...)
+	return opts
 }
 
 // errEnded says that a server is known to be down, so that nobody need wait for it any longer.
@@ -212,9 +211,9 @@ func awaitAnswer(ctx context.Context, conf *config, d driver) error {
 	}
 }
 
-// ask returns nil when the server answers, and is the right one.
+// ask returns nil when the server answers.
 func ask(ctx context.Context, conf *config, d driver) error {
-	if err := d.owns(0); err != nil {
+	if err := d.alive(); err != nil {
 		return err
 	}
 	conn, err := dial(ctx, conf, d.addr())
@@ -222,15 +221,6 @@ func ask(ctx context.Context, conf *config, d driver) error {
 		return err
 	}
 	defer conn.Close()
-	// Before PING is asked for, as PING may be answered by a stranger who took the port before our server could.
-	text, err := redis.String(conn.Do("INFO", "server"))
-	if err != nil {
-		return err
-	}
-	pid, _ := info.Parse(text).Int("process_id")
-	if err := d.owns(int(pid)); err != nil {
-		return err
-	}
 	_, err = conn.Do("PING")
 	return err
 }

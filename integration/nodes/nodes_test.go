@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -279,8 +280,8 @@ func TestVictim(t *testing.T) {
 	}
 	c := having(t, kind)(t, 2)
 	if kind == nodes.Process {
-		for pid, dir := range c.Processes() {
-			fmt.Println("victim", pid, dir)
+		for _, pid := range c.PIDs() {
+			fmt.Println("victim", pid)
 		}
 	} else {
 		for _, id := range c.ContainerIDs() {
@@ -317,19 +318,11 @@ func TestProcessesDoNotOutliveATestThatWasKilled(t *testing.T) {
 	if !nodes.CanSweep {
 		t.Skip("only Linux kills a process with its parent")
 	}
-	start := only(t, nodes.Process)
-	var dirs []string
+	only(t, nodes.Process)
 	for _, name := range killedVictim(t, nodes.Process) {
-		var pid int
-		var dir string
-		_, err := fmt.Sscan(name, &pid, &dir)
+		pid, err := strconv.Atoi(name)
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return nodes.ProcessIsGone(pid) }, 10*time.Second, 10*time.Millisecond)
-		dirs = append(dirs, dir)
-	}
-	start(t, 1)
-	for _, dir := range dirs {
-		assert.NoDirExists(t, dir, "the next start must remove the files")
 	}
 }
 

@@ -91,9 +91,6 @@ func requireLine(t *testing.T, r *bufio.Reader, want string) {
 }
 
 func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the job outlasts a TTL of ten seconds")
-	}
 	kind, err := nodes.Backend()
 	require.NoError(t, err)
 	if kind == nodes.Embedded {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,14 +83,25 @@ func (s *service) start() {
 // worker returns the process id of the replica that works.
 func (s *service) worker() string {
 	s.t.Helper()
-	var inside string
+	var id string
 	require.Eventually(s.t, func() bool {
-		var err error
-		inside, err = redis.String(s.witness.Do("GET", "inside"))
-		return err == nil
+		sections, _ := redis.Strings(s.witness.Do("KEYS", "section:*")) // An example has one lock.
+		if len(sections) == 0 {
+			return false
+		}
+		inside, _ := redis.StringMap(s.witness.Do("HGETALL", sections[0]))
+		id, _, _ = strings.Cut(inside["who"], ".")
+		until, _ := strconv.ParseInt(inside["until"], 10, 64)
+		return until > time.Now().UnixMicro()
 	}, eventually, time.Millisecond, "nobody works")
-	id, _, _ := strings.Cut(inside, " ")
 	return id
+}
+
+func (s *service) requireNoOverlap() {
+	s.t.Helper()
+	violations, err := redis.Strings(s.witness.Do("LRANGE", "violations", 0, 9))
+	require.NoError(s.t, err)
+	require.Empty(s.t, violations)
 }
 
 func (s *service) count(key string) int {
@@ -106,23 +118,20 @@ func (s *service) requireAnother(id string) {
 	s.t.Helper()
 	before := map[string]int{}
 	for other := range s.replicas {
-		before[other] = s.count("steps:" + other)
+		before[other] = s.count("entered:" + other)
 	}
 	require.Eventually(s.t, func() bool {
 		for other := range s.replicas {
-			if other != id && s.count("steps:"+other) > before[other] {
+			if other != id && s.count("entered:"+other) > before[other] {
 				return true
 			}
 		}
 		return false
 	}, eventually, 10*time.Millisecond, "nobody took over")
-	require.Zero(s.t, s.count("twice"), "two replicas worked at once")
+	s.requireNoOverlap()
 }
 
 func TestTheWorkGoesOnAndIsNeverDoneTwiceAtOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("each lost process keeps its lock for ten seconds")
-	}
 	kind, err := nodes.Backend()
 	require.NoError(t, err)
 	if kind == nodes.Embedded {
@@ -168,7 +177,7 @@ func TestTheWorkGoesOnAndIsNeverDoneTwiceAtOnce(t *testing.T) {
 			for _, r := range s.replicas {
 				require.NoError(t, r.Wait())
 			}
-			require.Zero(t, s.count("twice"), "two replicas worked at once")
+			s.requireNoOverlap()
 		})
 	}
 }
@@ -191,9 +200,6 @@ func startPaused(t *testing.T, c *nodes.Cluster, program, dir string) (process *
 }
 
 func TestNoDepositIsLostIfAProcessIsPausedForLongerThanItsLockLasts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the lock lasts for ten seconds")
-	}
 	t.Parallel()
 	c, dir := nodes.Start(t, 3), t.TempDir()
 	program := build(t, "fencing", "pause.go", "balance + 100", "pause(balance) + 100")
@@ -218,9 +224,6 @@ func TestNoDepositIsLostIfAProcessIsPausedForLongerThanItsLockLasts(t *testing.T
 }
 
 func TestAnotherReplicaMigratesIfTheFirstOneIsKilled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the lock lasts for ten seconds")
-	}
 	t.Parallel()
 	c, dir := nodes.Start(t, 3), t.TempDir()
 	program := build(t, "migrate", "pause.go", "done, err := provider", "pause(applied); done, err := provider")

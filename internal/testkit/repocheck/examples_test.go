@@ -38,6 +38,9 @@ func programOnThreeNodes(t *testing.T) string {
 // build builds a program with other addresses than its own, and returns the executable's path.
 func build(t *testing.T, program string, addrs []string) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("the program waits out a guard's pause")
+	}
 	sources(t, "redlock", "pool", "clock", "internal")
 	list := regexp.MustCompile(`\[\]string\{"\w+:6379".*?\}`)
 	require.Regexp(t, list, program, "the program has other addresses")
@@ -68,13 +71,6 @@ func TestTheProgramOfTheREADMETakesALockOnTwoOfThreeNewNodes(t *testing.T) {
 	nodes.Node(0).Stop()
 	require.NoError(t, nodes.Node(1).RestartEmpty())
 	assert.Contains(t, outputOf(t, program), "holding the lock")
-}
-
-// The tests in integration/recipes run this program, but they take too long for a short run.
-func TestTheProgramOfTheScheduledJobCompiles(t *testing.T) {
-	t.Parallel()
-	sources(t, "redlock", "pool", "clock", "internal")
-	goCommand(t, consume(t, map[string]string{"main.go": programIn(t, "docs/guide.md")}), "mod", "vet", ".")
 }
 
 // unindented returns the lines of some code without their indentation, empty

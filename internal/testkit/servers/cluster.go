@@ -111,11 +111,11 @@ func (c *Cluster) startMember() (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = c.lab.run(s, slices.Concat(defaults, announce, []string{
+	settings := slices.Concat(defaults, announce, []string{
 		"cluster-enabled yes", fmt.Sprint("cluster-port ", bus), "cluster-node-timeout 2000",
 		"cluster-allow-replica-migration no", "repl-ping-replica-period 1",
-	}, c.settings))
-	if err != nil {
+	}, c.settings)
+	if err := c.lab.run(s, func() error { return s.install(settings) }); err != nil {
 		return nil, err
 	}
 	// Masters with equal epochs would raise them at some later moment, which pauses the failover guard.

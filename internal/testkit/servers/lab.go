@@ -45,10 +45,13 @@ type Lab struct {
 	network *proxy.Network // nil unless Network was called
 }
 
-// For returns a Lab that is closed when the test ends. Without a redis-server the test is skipped,
-// or fails if REDLOCK_TEST_STRICT is true.
+// For returns a Lab that is closed when the test ends. It skips the test under -short. Without a
+// redis-server it skips the test too, or fails it if REDLOCK_TEST_STRICT is true.
 func For(tb testing.TB) *Lab {
 	tb.Helper()
+	if testing.Short() {
+		tb.Skip("starts real servers")
+	}
 	if err := recentBinary(); err != nil {
 		if os.Getenv("REDLOCK_TEST_STRICT") == "true" {
 			tb.Fatal(err)

@@ -14,9 +14,8 @@ type Process struct {
 	ended chan struct{}
 }
 
-// Launch runs redis-server in dir and appends its output to the file log. It is for callers that
-// configure and await the server themselves; others use a [Lab].
-func Launch(dir, log string, args ...string) (*Process, error) {
+// launch runs redis-server in dir and appends its output to the file log.
+func launch(dir, log string, args ...string) (*Process, error) {
 	binary, err := Binary()
 	if err != nil {
 		return nil, err

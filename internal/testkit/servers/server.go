@@ -1,7 +1,6 @@
 package servers
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -25,7 +24,8 @@ type Server struct {
 	dir      string
 	flags    []string
 	password string
-	party    *proxy.Party // nil unless the server is on a network, as is front
+	login    []redis.DialOption // further options of its own methods
+	party    *proxy.Party       // nil unless the server is on a network, as is front
 	front    *proxy.Proxy
 }
 
@@ -48,25 +48,35 @@ func (l *Lab) ServerFrom(file string) (*Server, error) {
 	return l.start(strings.Split(string(text), "\n"))
 }
 
-func (l *Lab) start(settings []string, flags ...string) (*Server, error) {
-	s := &Server{flags: flags}
-	if err := l.join(s); err != nil {
-		return nil, err
-	}
-	if err := l.run(s, settings); err != nil {
+// ServerBy starts a server whose whole configuration the caller writes, such as one that only speaks TLS.
+// The Server's own methods connect with the given options.
+func (l *Lab) ServerBy(configure func(port int, dir string) string, login ...redis.DialOption) (*Server, error) {
+	s := &Server{login: login}
+	if err := l.run(s, func() error { return s.launchWith(configure(s.port, s.dir)) }); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// run gives a server that has joined the Lab's network a directory and a port, and starts it.
-func (l *Lab) run(s *Server, settings []string) (err error) {
+func (l *Lab) start(settings []string, flags ...string) (*Server, error) {
+	s := &Server{flags: flags}
+	if err := l.join(s); err != nil {
+		return nil, err
+	}
+	if err := l.run(s, func() error { return s.install(settings) }); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// run gives a server a directory and a port, and has it launched.
+func (l *Lab) run(s *Server, launch func() error) (err error) {
 	if s.dir, err = os.MkdirTemp("", "redlock-server-"); err != nil {
 		return err
 	}
 	err = port.On(host, func(number int) error {
 		s.port = number
-		return s.install(settings)
+		return launch()
 	})
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(s.dir))
@@ -89,16 +99,18 @@ func (s *Server) install(settings []string) error {
 		s.front.Retarget(s.directAddr())
 		settings = slices.Concat(settings, s.networkSettings())
 	}
-	text := fmt.Appendf(nil, "%s\nbind %s\nport %d\ndir %q\n", strings.Join(settings, "\n"), host, s.port, s.dir)
-	if err := os.WriteFile(filepath.Join(s.dir, "redis.conf"), text, 0o600); err != nil {
+	return s.launchWith(fmt.Sprintf("%s\nbind %s\nport %d\ndir %q\n", strings.Join(settings, "\n"), host, s.port, s.dir))
+}
+
+func (s *Server) launchWith(configuration string) error {
+	if err := os.WriteFile(filepath.Join(s.dir, "redis.conf"), []byte(configuration), 0o600); err != nil {
 		return err
 	}
 	return s.launch()
 }
 
 func (s *Server) launch() error {
-	log := filepath.Join(s.dir, "log")
-	p, err := Launch(s.dir, log, slices.Concat([]string{filepath.Join(s.dir, "redis.conf")}, s.flags)...)
+	p, err := launch(s.dir, filepath.Join(s.dir, "log"), slices.Concat([]string{filepath.Join(s.dir, "redis.conf")}, s.flags)...)
 	if err != nil {
 		return err
 	}
@@ -113,8 +125,8 @@ func (s *Server) launch() error {
 	if err == nil {
 		return nil
 	}
-	text, _ := os.ReadFile(log)
-	if bytes.Contains(text, []byte("in use")) {
+	text := s.Log()
+	if strings.Contains(text, "in use") {
 		err = port.ErrTaken
 	}
 	return errors.Join(fmt.Errorf("%w\n%s", err, text), p.Kill())
@@ -127,6 +139,12 @@ func (s *Server) Restart() error {
 		return err
 	}
 	return s.launch()
+}
+
+// Log returns what the server has logged in all its lives.
+func (s *Server) Log() string {
+	text, _ := os.ReadFile(filepath.Join(s.dir, "log")) // It only explains another error.
+	return string(text)
 }
 
 // RemoveFile deletes one of the server's files, such as "dump.rdb", if it exists.
@@ -165,7 +183,8 @@ func Addrs(servers []*Server) []string {
 
 // Do runs one command over a connection of its own, which no cut of the network affects.
 func (s *Server) Do(command string, args ...any) (any, error) {
-	conn, err := redis.Dial("tcp", s.directAddr(), redis.DialPassword(s.password), redis.DialReadTimeout(patience))
+	options := append([]redis.DialOption{redis.DialPassword(s.password), redis.DialReadTimeout(patience)}, s.login...)
+	conn, err := redis.Dial("tcp", s.directAddr(), options...)
 	if err != nil {
 		return nil, err
 	}

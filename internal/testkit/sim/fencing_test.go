@@ -23,9 +23,9 @@ import (
 // library draws for itself it does not decide, nor who is first of two
 // goroutines that wake at the same moment, so more than one play may be needed.
 func TestFencing(t *testing.T) {
-	s := newSearch(t, fewHistories, func(seed uint64) *record { return playFencing(seed, false) })
+	s := newSearch(t, 2000, func(seed uint64) *record { return playFencing(seed, false) })
 	s.require(t, s.run(t))
-	if *histories == 0 {
+	if isBroad() {
 		played := s.counts["histories"]
 		require.Greater(t, s.counts["acquired"], 3*played)
 		for _, what := range []string{
@@ -41,7 +41,7 @@ func TestFencing(t *testing.T) {
 // asked to confirm a number, and have not, are a library without the confirming
 // round. TestFencing finds that at once, or it would find nothing.
 func TestFencingWithoutTheConfirmingRoundIsFoundOut(t *testing.T) {
-	s := newSearch(t, 1000, func(seed uint64) *record { return playFencing(seed, true) })
+	s := newControl(t, 1000, func(seed uint64) *record { return playFencing(seed, true) })
 	found := s.run(t)
 	require.NotNil(t, found)
 	require.Contains(t, found.violation, "token")

@@ -71,7 +71,7 @@ func fast(r *rand.Rand, l *layout) {
 func TestHeldLocksAreKept(t *testing.T) {
 	for _, scenario := range scenarios {
 		t.Run(scenario.name, func(t *testing.T) {
-			s := newSearch(t, scenario.weight*fewFleets, func(seed uint64) *record { return playFleet(seed, scenario) })
+			s := newSearch(t, scenario.weight*8, func(seed uint64) *record { return playFleet(seed, scenario) })
 			s.require(t, s.run(t))
 			require.Positive(t, s.counts["kept"])
 		})
@@ -84,7 +84,7 @@ func TestHeldLocksAreLostWithAMajority(t *testing.T) {
 		defer f.inflict(crash, f.someNodes(f.nodes/2+1)...)()
 		f.awaitRestoration()
 	}}
-	found := newSearch(t, fewFleets, func(seed uint64) *record { return playFleet(seed, outage) }).run(t)
+	found := newControl(t, 8, func(seed uint64) *record { return playFleet(seed, outage) }).run(t)
 	require.NotNil(t, found)
 	require.Contains(t, found.violation, "lost a lock")
 }

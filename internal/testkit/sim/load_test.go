@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -96,7 +97,7 @@ func TestTheSameLoadIsBorneAfterAStall(t *testing.T) {
 	loads, nodes := []int{100, 400}, []int{1, 3}
 	if *everyLoad {
 		loads, nodes = []int{400, 640, 960, 1600}, []int{1, 2, 3}
-	} else if testing.Short() {
+	} else if testing.Short() || harness.Raced {
 		loads, nodes = []int{400}, []int{3}
 	}
 	for _, callers := range loads {
@@ -154,7 +155,7 @@ func TestOverloadDoesNotKeepLocksFromBeingGranted(t *testing.T) {
 	overloads := []int{2, 10}
 	if *everyLoad {
 		overloads = []int{1, 2, 5, 10}
-	} else if testing.Short() {
+	} else if testing.Short() || harness.Raced {
 		overloads = []int{2}
 	}
 	for _, times := range overloads {

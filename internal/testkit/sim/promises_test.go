@@ -27,9 +27,9 @@ import (
 //
 // It is replayed like [TestFencing].
 func TestPromises(t *testing.T) {
-	s := newSearch(t, fewWorlds, func(seed uint64) *record { return playWorld(seed, nil) })
+	s := newSearch(t, 1000, func(seed uint64) *record { return playWorld(seed, nil) })
 	s.require(t, s.run(t))
-	if *histories == 0 {
+	if isBroad() {
 		played := s.counts["histories"]
 		require.Greater(t, s.counts["acquired"], 3*played)
 		for _, what := range []string{
@@ -57,6 +57,6 @@ var twoHolders = regexp.MustCompile(`^client \d+ holds .*, and client \d+ holds 
 
 func requireTwoHolders(t *testing.T, change func(*plan)) {
 	t.Helper()
-	s := newSearch(t, 30_000, func(seed uint64) *record { return playWorld(seed, change).only(twoHolders) })
+	s := newControl(t, 30_000, func(seed uint64) *record { return playWorld(seed, change).only(twoHolders) })
 	require.NotNil(t, s.run(t))
 }

@@ -23,7 +23,7 @@ import (
 func TestOneHolderThroughPromotions(t *testing.T) {
 	s := newSearch(t, 240, func(seed uint64) *record { return playPromotions(seed, promotionTTL) })
 	s.require(t, s.run(t))
-	if *histories == 0 {
+	if isBroad() {
 		for _, what := range []string{"acquired", "promotion", "lag", "FLUSHALL", "new process", "readers overlapped"} {
 			require.Greater(t, s.counts[what], s.counts["histories"]/10, what)
 		}
@@ -31,7 +31,7 @@ func TestOneHolderThroughPromotions(t *testing.T) {
 }
 
 func TestPromotionsWithoutTheGuardAreFoundOut(t *testing.T) {
-	s := newSearch(t, 400, func(seed uint64) *record { return playPromotions(seed, 0).only(regexp.MustCompile("two holders")) })
+	s := newControl(t, 400, func(seed uint64) *record { return playPromotions(seed, 0).only(regexp.MustCompile("two holders")) })
 	require.NotNil(t, s.run(t))
 }
 

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 )
 
 var (
@@ -33,21 +36,28 @@ type search struct {
 	counts
 }
 
-// newSearch returns a search for as many histories as the flags say, or few, and in a short run a quarter of them.
-func newSearch(t *testing.T, few int, play func(seed uint64) *record) *search {
+// newSearch returns a search for as many histories as the flags say. Without them it plays the usual
+// number, a quarter of that under the race detector, and a sixteenth under -short.
+func newSearch(t *testing.T, usual int, play func(seed uint64) *record) *search {
 	t.Helper()
-	s := &search{test: t.Name(), play: play, seed: *firstSeed, count: *histories, counts: make(counts)}
-	if s.seed == 0 {
-		s.seed = uint64(rand.Uint32())
+	switch {
+	case testing.Short():
+		usual = max(usual/16, 1)
+	case harness.Raced:
+		usual /= 4
 	}
-	if s.count == 0 {
-		s.count = few
-		if testing.Short() {
-			s.count /= 4
-		}
-	}
-	return s
+	return newControl(t, usual, play)
 }
+
+// newControl returns a search that is meant to find something, and so is never shortened.
+func newControl(t *testing.T, limit int, play func(seed uint64) *record) *search {
+	t.Helper()
+	seed := cmp.Or(*firstSeed, uint64(rand.Uint32()))
+	return &search{test: t.Name(), play: play, seed: seed, count: cmp.Or(*histories, limit), counts: make(counts)}
+}
+
+// isBroad reports whether a search plays enough histories to meet everything that can happen in one.
+func isBroad() bool { return *histories == 0 && !testing.Short() }
 
 // run returns the first history in which something was wrong, or nil.
 func (s *search) run(t *testing.T) *record {

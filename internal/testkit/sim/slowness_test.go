@@ -30,7 +30,7 @@ import (
 func TestSlowIsNotFailed(t *testing.T) {
 	s := newSearch(t, 400, func(seed uint64) *record { return playSlowness(seed, 1) })
 	s.require(t, s.run(t))
-	if *histories == 0 {
+	if isBroad() {
 		for _, what := range []string{"kept", "released", "newcomer", "dial", "credentials", "late process", "witnesses"} {
 			require.Positive(t, s.counts[what], what)
 		}
@@ -39,7 +39,7 @@ func TestSlowIsNotFailed(t *testing.T) {
 
 // This is the control: if there is no time for a renewal, the judge must see locks get lost.
 func TestTooSlowIsFoundOut(t *testing.T) {
-	found := newSearch(t, 100, func(seed uint64) *record { return playSlowness(seed, 10).only(regexp.MustCompile("lost a lock")) }).run(t)
+	found := newControl(t, 100, func(seed uint64) *record { return playSlowness(seed, 10).only(regexp.MustCompile("lost a lock")) }).run(t)
 	require.NotNil(t, found)
 }
 

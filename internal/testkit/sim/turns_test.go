@@ -27,7 +27,7 @@ var (
 //
 // It is replayed like [TestFencing]. With -trace prize, a failed history also shows the scripts.
 func TestWaitersTakeTurns(t *testing.T) {
-	s := newSearch(t, fewContests, func(seed uint64) *record {
+	s := newSearch(t, 600, func(seed uint64) *record {
 		r := playContest(seed)
 		if *histories != 1 && missedAim.MatchString(r.violation) {
 			r.only(firm).counts["missed an aim"]++
@@ -36,7 +36,7 @@ func TestWaitersTakeTurns(t *testing.T) {
 	})
 	s.require(t, s.run(t))
 	require.LessOrEqual(t, s.counts["missed an aim"], 4+s.counts["histories"]/50, "to see one, play single histories")
-	if *histories == 0 {
+	if isBroad() {
 		for _, what := range []string{"won lock", "won shared lock", "won semaphore", "won from afar", "gave up", "stopped", "crashed", "expired"} {
 			require.Positive(t, s.counts[what], what)
 		}

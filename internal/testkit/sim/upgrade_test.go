@@ -30,7 +30,7 @@ func TestAnUpgradeByTheManualCostsNoLock(t *testing.T) {
 
 // This is the control: the judge must see locks get lost if the operator does not wait.
 func TestAHastyUpgradeIsFoundOut(t *testing.T) {
-	s := newSearch(t, 120, func(seed uint64) *record { return playUpgrade(seed, false).only(regexp.MustCompile("lost a lock")) })
+	s := newControl(t, 120, func(seed uint64) *record { return playUpgrade(seed, false).only(regexp.MustCompile("lost a lock")) })
 	require.NotNil(t, s.run(t))
 }
 
