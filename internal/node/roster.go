@@ -1,114 +1,67 @@
 package node
 
 import (
-	"time"
+	"context"
+	"slices"
 
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/roster"
+	"github.com/redquorum/go-redlock/pool"
 )
 
-// A Roster is what the servers behind a node have said of themselves and of each other. It holds
-// observations only: package admin judges them.
-type Roster struct {
-	Overseer Overseer
-	Entries  []Entry // Sentinels first, and each master before its replicas
-	// Witnesses is how many there are, including those without an entry.
-	Witnesses int
-	// Listed is how many Sentinels the URL lists. One that answers at two addresses counts once.
-	Listed int
-	// Quorum is how many Sentinels must agree that the master is down.
-	Quorum int
-	// SlotOwners is how many masters of a cluster have slots. Only they vote in a failover.
-	SlotOwners int
-	// Omitted counts the servers that exist but have no entry, because nobody tells their addresses
-	// or there are too many.
-	Omitted int
-	// Unlocated counts the replicas that the Sentinels know, but that neither they nor the master
-	// name. They are not part of Omitted.
-	Unlocated int
-	// Hidden is why servers may be missing from all counts, above all those that are down.
-	Hidden error
+// Roster asks the servers behind a node, beginning with via, whose INFO is shown if it has replied.
+// The roster of a lone server is empty, and costs nothing.
+func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fields) roster.Roster {
+	c := roster.Call{Clock: s.Clock, Timeout: s.Node.Timeout}
+	slotMap, _ := via.Cluster()
+	clustered := slotMap != nil || shown["cluster_enabled"] == "1"
+	switch n := n.(type) {
+	case *group:
+		c.Open = func(endpoint string) (*pool.Pool, error) { return n.Member(endpoint, nil) }
+		return c.OfGroup(ctx, n.masterName, n.listed, n.poolOf)
+	case *cluster:
+		c.Open = func(endpoint string) (*pool.Pool, error) { return n.seed.Member(endpoint, nil) }
+		clustered = clustered || n.isActive()
+	default:
+		c.Open = func(string) (*pool.Pool, error) { return nil, roster.ErrNotAsked }
+	}
+	if clustered {
+		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
+		informants := slices.Insert(others, 0, via)
+		if n, ok := n.(*cluster); ok {
+			spares := n.spareInformants(informants)
+			defer closeAll(spares)
+			informants = append(informants, spares...)
+		}
+		return c.OfCluster(ctx, informants, s.KeyPrefix)
+	}
+	return c.OfReplicated(ctx, via, shown)
 }
 
-// Overseer says who would replace a master.
-type Overseer uint8
-
-// The overseers.
-const (
-	Unseen Overseer = iota // nobody, or something that clients cannot see
-	BySentinels
-	ByCluster
-)
-
-// Role is the job of a server, according to the one that has announced it.
-type Role uint8
-
-// The roles.
-const (
-	AsMaster Role = iota
-	AsReplica
-	AsSentinel
-)
-
-// An Entry is one server of a [Roster].
-type Entry struct {
-	Endpoint   string
-	ID         string // by which the witnesses know it; may be empty
-	Role       Role
-	Shard      string // the same for a master and its replicas
-	Carries    bool   // its shard can get locks
-	Flagged    bool   // a witness takes it for down
-	OwnsSlots  bool   // it is a cluster's master with at least one slot
-	NoFailover bool   // it has cluster-replica-no-failover set, or a Sentinel shows that its priority is 0
-	// Unannounced is set for a replica that the Sentinels count but do not list, because it has
-	// replica-announced no. They can promote it, but do not show whether they reach it.
-	Unannounced bool
-	// SuspectedBy has the endpoints of the Sentinels that cannot use the server in a failover, because
-	// they do not reach it or may not ask it. Clients may reach it all the same.
-	SuspectedBy []string
-
-	Err   error       // why it has not answered; the fields below are then zero
-	Info  info.Fields // empty if INFO is denied
-	Clock Reading
-	// DeniesAsking is set if an ACL of a cluster's master denies ASKING to this user.
-	DeniesAsking bool
-	// DownAfter is how long a Sentinel, or a master of a cluster, waits before it takes a silent master
-	// for down. It is 0 if that is unknown.
-	DownAfter time.Duration
-	// Vote is the same for witnesses that name the same masters. It is empty if the server is no
-	// witness, or may not be asked.
-	Vote  string
-	Names []string // the endpoints of those masters
-	// Outlook is nil unless the server is a Sentinel that names the leading master.
-	Outlook *Outlook
-}
-
-// An Outlook is what a Sentinel could count on if it had to lead a failover now.
-type Outlook struct {
-	Sentinels  int // how many it knows, including itself
-	Usable     int // how many of those reply to its PING, including itself
-	Quorum     int
-	Candidates int // the replicas that it knows, less those that it is seen to rule out
-	// Tilted is set if the Sentinel shows that it is in TILT mode. It then neither leads a failover nor
-	// agrees that the master is down, but it still votes for a leader.
-	Tilted bool
-}
-
-// A Reading is a server's clock. The zero value means that it is unknown.
-type Reading struct {
-	Offset time.Duration // the server's time when ours was 0
-	Margin time.Duration // by how much that may be wrong, because the reply took time
-}
-
-// Leading returns a witness whose vote has the most supporters, and how many they are. The witness
-// is nil if none has voted.
-func (r *Roster) Leading() (witness *Entry, supporters int) {
-	votes := make(map[string]int)
-	for i := range r.Entries {
-		if e := &r.Entries[i]; e.Vote != "" {
-			if votes[e.Vote]++; votes[e.Vote] > supporters {
-				witness, supporters = e, votes[e.Vote]
-			}
+// spareInformants returns new pools for other announced or listed members, so that a cluster with
+// few masters can be listed when those are down. The caller closes the pools.
+func (n *cluster) spareInformants(masters []*pool.Pool) (spares []*pool.Pool) {
+	taken := make(map[string]bool)
+	for _, p := range masters {
+		taken[p.Host()] = true
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for range roster.MaxSources - len(masters) {
+		endpoint := n.view.Contact(func(endpoint string) bool { return taken[endpoint] })
+		if taken[endpoint] {
+			break
+		}
+		taken[endpoint] = true
+		if p, err := n.seed.Member(endpoint, nil); err == nil {
+			spares = append(spares, p)
 		}
 	}
-	return witness, supporters
+	return spares
+}
+
+func closeAll(pools []*pool.Pool) {
+	for _, p := range pools {
+		_ = p.Close() // It returns no error.
+	}
 }

@@ -9,8 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/secret"
+	"github.com/redquorum/go-redlock/internal/sentinels"
 	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -51,7 +50,7 @@ func (g *group) newSentinel(endpoint string, server *pool.Pool) *sentinel {
 func (s *sentinel) askForMaster(tell func(topology.Report)) {
 	s.ask(func(r topology.Report, err error) {
 		if s.unhelpful.Store(r.MasterDown || !r.Informed()); err != nil {
-			r = topology.Report{Err: fmt.Errorf("asking Sentinel %s: %w", s.endpoint, explained(err)), Permanent: pool.Permanent(err)}
+			r = topology.Report{Err: fmt.Errorf("asking Sentinel %s: %w", s.endpoint, sentinels.Explained(err)), Permanent: pool.Permanent(err)}
 		}
 		tell(r)
 	})
@@ -95,19 +94,6 @@ func (s *sentinel) redial() {
 	}
 }
 
-// explained adds advice to a refusal.
-func explained(err error) error {
-	switch refusal.Of(err) {
-	case refusal.LoggedOut:
-		return fmt.Errorf("%w (check the Sentinels' login: sentinel_username and sentinel_password in a URL)", err)
-	case refusal.UnknownCommand:
-		// The reply may repeat the arguments of the command.
-		return fmt.Errorf("%w: check whether it is a Sentinel", secret.Cleaned(err))
-	default:
-		return err
-	}
-}
-
 // dial opens a connection for questions, with the subscription beside it.
 func (s *sentinel) dial(ctx context.Context) (query func() (topology.Report, error), err error) {
 	conn, err := s.server.Connect(ctx)
@@ -115,16 +101,16 @@ func (s *sentinel) dial(ctx context.Context) (query func() (topology.Report, err
 		return nil, err
 	}
 	s.spawn(func() { s.listen(ctx) })
-	var known *introduction
+	var known *sentinels.Introduction
 	return func() (topology.Report, error) {
 		if known == nil {
-			in, err := introduce(conn)
+			in, err := sentinels.Introduce(conn)
 			if err != nil {
 				return topology.Report{}, err
 			}
 			known = &in
 		}
-		return known.report(conn, s.group.masterName)
+		return known.Report(conn, s.group.masterName)
 	}, nil
 }
 

@@ -193,6 +193,9 @@ func (k Kind) DoubtsMaster() bool {
 // SlotIsMoving reports whether a healthy cluster has refused a command because it is moving the slot.
 func (k Kind) SlotIsMoving() bool { return k == Ask || k == TryAgain || k == Interrupted }
 
+// IsReply reports whether a server has replied with the error, so that the connection still works.
+func IsReply(err error) bool { return Of(err) != None }
+
 // Transient marks err as likely to pass, whatever has caused it. Its text and its kind stay the same.
 func Transient(err error) error { return transientError{err} }
 

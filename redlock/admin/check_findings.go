@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/roster"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
@@ -196,7 +196,7 @@ func (n *server) isSentinel() bool {
 
 // mayFailOver includes a master whose replica is away: Sentinels or a cluster will promote it later.
 func (n *server) mayFailOver() bool {
-	return n.replicated() || n.clustered() || n.crew.Overseer != node.Unseen || n.info["role"] == "slave" || n.isSentinel()
+	return n.replicated() || n.clustered() || n.crew.Overseer != roster.Unseen || n.info["role"] == "slave" || n.isSentinel()
 }
 
 func (n *server) isReplica() bool { return cmp.Or(n.info["role"], "master") != "master" }

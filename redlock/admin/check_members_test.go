@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/roster"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -21,70 +21,74 @@ import (
 const master, replica, witness = 0, 1, 2
 
 // healthy returns a master and its replica. Three Sentinels or three more masters watch them.
-func healthy(overseer node.Overseer) node.Roster {
-	clock := node.Reading{Offset: time.Hour, Margin: time.Millisecond}
-	r := node.Roster{Overseer: overseer, Entries: []node.Entry{
+func healthy(overseer roster.Overseer) roster.Roster {
+	clock := roster.Reading{Offset: time.Hour, Margin: time.Millisecond}
+	r := roster.Roster{Overseer: overseer, Entries: []roster.Entry{
 		{Endpoint: "m", Carries: true, Clock: clock, Info: info.Fields{"role": "master", "connected_slaves": "1", "master_replid": "x"}},
-		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: node.AsReplica},
+		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: roster.AsReplica},
 	}}
 	for _, name := range []string{"a", "b", "c"} {
 		switch overseer {
-		case node.BySentinels:
-			r.Entries, r.Witnesses, r.Quorum = append(r.Entries, node.Entry{Endpoint: name, Role: node.AsSentinel, Vote: "m"}), 3, 2
-		case node.ByCluster:
-			r.Entries, r.Witnesses = append(r.Entries, node.Entry{Endpoint: name, Shard: name, Clock: clock, Info: info.Fields{"role": "master"}, Vote: "m"}), 5
+		case roster.BySentinels:
+			r.Entries, r.Witnesses, r.Quorum = append(r.Entries, roster.Entry{Endpoint: name, Role: roster.AsSentinel, Vote: "m"}), 3, 2
+		case roster.ByCluster:
+			r.Entries, r.Witnesses = append(r.Entries, roster.Entry{Endpoint: name, Shard: name, Clock: clock, Info: info.Fields{"role": "master"}, Vote: "m"}), 5
 			r.Entries[master].Vote, r.Entries[replica].Vote = "m", "m"
-		case node.Unseen:
+		case roster.Unseen:
 		}
 	}
 	return r
 }
 
 func TestWhatARosterMeans(t *testing.T) {
-	type change func(*node.Roster, *node.Entry)
+	type change func(*roster.Roster, *roster.Entry)
 	silent := func(err error, flagged bool) change {
-		return func(_ *node.Roster, e *node.Entry) {
-			e.Err, e.Flagged, e.Info, e.Clock, e.Vote = err, flagged, nil, node.Reading{}, ""
+		return func(_ *roster.Roster, e *roster.Entry) {
+			e.Err, e.Flagged, e.Info, e.Clock, e.Vote = err, flagged, nil, roster.Reading{}, ""
 		}
 	}
-	says := func(field, value string) change { return func(_ *node.Roster, e *node.Entry) { e.Info[field] = value } }
-	votes := func(vote string) change { return func(_ *node.Roster, e *node.Entry) { e.Vote = vote } }
+	says := func(field, value string) change {
+		return func(_ *roster.Roster, e *roster.Entry) { e.Info[field] = value }
+	}
+	votes := func(vote string) change { return func(_ *roster.Roster, e *roster.Entry) { e.Vote = vote } }
 	ahead := func(by, margin time.Duration) change {
-		return func(_ *node.Roster, e *node.Entry) { e.Clock = node.Reading{Offset: time.Hour + by, Margin: margin} }
+		return func(_ *roster.Roster, e *roster.Entry) {
+			e.Clock = roster.Reading{Offset: time.Hour + by, Margin: margin}
+		}
 	}
 	suspectedBy := func(sentinels ...string) change {
-		return func(_ *node.Roster, e *node.Entry) { e.SuspectedBy = sentinels }
+		return func(_ *roster.Roster, e *roster.Entry) { e.SuspectedBy = sentinels }
 	}
 	// outlooks gives the first Sentinels of the group their outlooks. The others have not told theirs.
-	outlooks := func(each ...node.Outlook) change {
-		return func(r *node.Roster, _ *node.Entry) {
+	outlooks := func(each ...roster.Outlook) change {
+		return func(r *roster.Roster, _ *roster.Entry) {
 			for i := range each {
 				r.Entries[witness+i].Outlook = &each[i]
 			}
 		}
 	}
-	ready := node.Outlook{Sentinels: 3, Usable: 3, Quorum: 2, Candidates: 1}
+	ready := roster.Outlook{Sentinels: 3, Usable: 3, Quorum: 2, Candidates: 1}
 	isolated, empty, strict, outvoted := ready, ready, ready, ready
 	isolated.Usable, empty.Candidates, strict.Usable, strict.Quorum, outvoted.Usable, outvoted.Quorum = 1, 0, 2, 3, 1, 1
 	tilted, lenient := ready, ready
 	tilted.Tilted, lenient.Quorum = true, 1
 	lenientTilted, oneShort := lenient, ready
 	lenientTilted.Tilted, oneShort.Usable = true, 2
-	tiltedAndCutOff := func(r *node.Roster, e *node.Entry) {
+	tiltedAndCutOff := func(r *roster.Roster, e *roster.Entry) {
 		outlooks(tilted, oneShort, oneShort)(r, e)
 		e.SuspectedBy = []string{"b", "c"}
 	}
-	private := func(r *node.Roster, e *node.Entry) {
+	private := func(r *roster.Roster, e *roster.Entry) {
 		silent(io.EOF, false)(r, e)
 		e.Unannounced = true
 	}
-	unlocated := func(r *node.Roster, e *node.Entry) {
+	unlocated := func(r *roster.Roster, e *roster.Entry) {
 		r.Unlocated, r.Entries[replica].NoFailover, e.Info = 1, true, nil
 	}
-	dead, fine := silent(io.EOF, true), func(*node.Roster, *node.Entry) {}
-	const sentinels, cluster, plain = node.BySentinels, node.ByCluster, node.Unseen
+	dead, fine := silent(io.EOF, true), func(*roster.Roster, *roster.Entry) {}
+	const sentinels, cluster, plain = roster.BySentinels, roster.ByCluster, roster.Unseen
 	for name, test := range map[string]struct {
-		overseer node.Overseer
+		overseer roster.Overseer
 		guarded  bool
 		entry    int
 		change   change
@@ -94,7 +98,7 @@ func TestWhatARosterMeans(t *testing.T) {
 		"a healthy cluster":               {cluster, true, witness, fine, "up"},
 		"a dead Sentinel":                 {sentinels, false, witness, dead, "down warning:witness"},
 		"a dead Sentinel, guarded":        {sentinels, true, witness, dead, "down warning:witness fragile"},
-		"a quorum out of reach":           {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Quorum = 4 }, "up warning:witness fragile"},
+		"a quorum out of reach":           {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Quorum = 4 }, "up warning:witness fragile"},
 		"a Sentinel behind NAT":           {sentinels, false, witness, silent(io.EOF, false), "unreachable warning:witness"},
 		"a Sentinel that rejects us":      {sentinels, false, witness, silent(redis.Error("NOAUTH"), false), "unknown warning:witness"},
 		"a stale Sentinel":                {sentinels, false, witness, votes("r"), "disagrees warning:witness"},
@@ -114,8 +118,8 @@ func TestWhatARosterMeans(t *testing.T) {
 		"in TILT mode and cut off":        {sentinels, false, witness, tiltedAndCutOff, "suspected warning:witness warning:witness"},
 		"a private, unannounced replica":  {sentinels, false, replica, private, "unknown info:members"},
 		"a replica that nobody names":     {sentinels, false, master, unlocated, "unknown info:members"},
-		"hidden Sentinels":                {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Omitted = 2 }, "up info:members"},
-		"hidden replicas":                 {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Hidden = io.EOF }, "up info:members"},
+		"hidden Sentinels":                {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Omitted = 2 }, "up info:members"},
+		"hidden replicas":                 {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Hidden = io.EOF }, "up info:members"},
 		"no connected replica":            {sentinels, false, master, says("connected_slaves", "0"), "up warning:replica fragile"},
 		"a demoted master":                {sentinels, false, master, says("role", "slave"), "disagrees"},
 		"a dead replica":                  {sentinels, false, replica, dead, "down warning:replica warning:replica fragile"},
@@ -132,15 +136,15 @@ func TestWhatARosterMeans(t *testing.T) {
 		"the clock of another shard":      {cluster, false, witness, ahead(time.Minute, 0), "up"},
 		"a replica that evicts":           {cluster, true, replica, says("maxmemory_policy", "allkeys-lru"), "up warning:eviction unsafe"},
 		"a replica that never evicts":     {cluster, true, replica, says("maxmemory_policy", "noeviction"), "up"},
-		"a quorum of all Sentinels":       {sentinels, false, witness, func(r *node.Roster, _ *node.Entry) { r.Quorum = 3 }, "up"},
-		"two masters with slots":          {cluster, true, master, func(r *node.Roster, _ *node.Entry) { r.SlotOwners = 2 }, "up warning:witness fragile"},
-		"three masters with slots":        {cluster, true, master, func(r *node.Roster, _ *node.Entry) { r.SlotOwners = 3 }, "up"},
-		"a replica with nofailover":       {cluster, true, replica, func(_ *node.Roster, e *node.Entry) { e.NoFailover = true }, "up warning:replica fragile"},
-		"a master that denies ASKING":     {cluster, true, witness, func(_ *node.Roster, e *node.Entry) { e.DeniesAsking = true }, "up warning:slots"},
+		"a quorum of all Sentinels":       {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Quorum = 3 }, "up"},
+		"two masters with slots":          {cluster, true, master, func(r *roster.Roster, _ *roster.Entry) { r.SlotOwners = 2 }, "up warning:witness fragile"},
+		"three masters with slots":        {cluster, true, master, func(r *roster.Roster, _ *roster.Entry) { r.SlotOwners = 3 }, "up"},
+		"a replica with nofailover":       {cluster, true, replica, func(_ *roster.Roster, e *roster.Entry) { e.NoFailover = true }, "up warning:replica fragile"},
+		"a master that denies ASKING":     {cluster, true, witness, func(_ *roster.Roster, e *roster.Entry) { e.DeniesAsking = true }, "up warning:slots"},
 		"a dead member":                   {cluster, true, witness, dead, "down warning:witness"},
 		"a dead replica in a cluster":     {cluster, false, replica, dead, "down warning:witness warning:replica fragile"},
 		"a member that hides its map":     {cluster, false, witness, votes(""), "unknown info:members"},
-		"a member that cannot be dialled": {cluster, false, witness, silent(node.ErrNotAsked, false), "unknown info:members"},
+		"a member that cannot be dialled": {cluster, false, witness, silent(roster.ErrNotAsked, false), "unknown info:members"},
 	} {
 		r := healthy(test.overseer)
 		test.change(&r, &r.Entries[test.entry])
@@ -159,18 +163,20 @@ func TestWhatARosterMeans(t *testing.T) {
 }
 
 func TestWaitingIsAdvisedForWhatASettlingGroupShows(t *testing.T) {
-	detach := func(r *node.Roster) { r.Entries[replica].Info = info.Fields{"role": "master"} }
+	detach := func(r *roster.Roster) { r.Entries[replica].Info = info.Fields{"role": "master"} }
 	for name, test := range map[string]struct {
-		overseer node.Overseer
-		change   func(*node.Roster)
+		overseer roster.Overseer
+		change   func(*roster.Roster)
 		advised  bool
 	}{
-		"an old master is not demoted yet": {node.BySentinels, detach, true},
-		"a replica has sent no INFO yet":   {node.BySentinels, func(r *node.Roster) { r.Entries[replica].SuspectedBy = []string{"a"} }, true},
-		"too few Sentinels are known yet":  {node.BySentinels, func(r *node.Roster) { r.Quorum = 4 }, true},
-		"a Sentinel has met no other yet":  {node.BySentinels, func(r *node.Roster) { r.Entries[witness].Outlook = &node.Outlook{Sentinels: 1, Usable: 1, Quorum: 2} }, true},
-		"a replica is unreachable":         {node.BySentinels, func(r *node.Roster) { r.Entries[replica].Err = io.EOF }, false},
-		"a cluster's replica is detached":  {node.ByCluster, detach, false},
+		"an old master is not demoted yet": {roster.BySentinels, detach, true},
+		"a replica has sent no INFO yet":   {roster.BySentinels, func(r *roster.Roster) { r.Entries[replica].SuspectedBy = []string{"a"} }, true},
+		"too few Sentinels are known yet":  {roster.BySentinels, func(r *roster.Roster) { r.Quorum = 4 }, true},
+		"a Sentinel has met no other yet": {roster.BySentinels, func(r *roster.Roster) {
+			r.Entries[witness].Outlook = &roster.Outlook{Sentinels: 1, Usable: 1, Quorum: 2}
+		}, true},
+		"a replica is unreachable":        {roster.BySentinels, func(r *roster.Roster) { r.Entries[replica].Err = io.EOF }, false},
+		"a cluster's replica is detached": {roster.ByCluster, detach, false},
 	} {
 		r := healthy(test.overseer)
 		test.change(&r)
@@ -199,12 +205,12 @@ func TestAFixedIDIsAdvisedOnlyWhenDeadSentinelsPileUp(t *testing.T) {
 		"two of five listed ones are down":         {listed: 5, up: 3, down: 2},
 		"two unlisted ones are behind NAT":         {listed: 3, up: 3, unreachable: 2},
 	} {
-		r := healthy(node.BySentinels)
+		r := healthy(roster.BySentinels)
 		r.Entries, r.Listed, r.Witnesses = r.Entries[:witness], test.listed, test.up+test.down+test.unreachable
 		r.Entries = slices.Concat(r.Entries,
-			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Vote: "m"}}, test.up),
-			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Err: io.EOF, Flagged: true}}, test.down),
-			slices.Repeat([]node.Entry{{Role: node.AsSentinel, Err: io.EOF}}, test.unreachable))
+			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Vote: "m"}}, test.up),
+			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Err: io.EOF, Flagged: true}}, test.down),
+			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Err: io.EOF}}, test.unreachable))
 		_, findings, _ := admin.JudgeRoster(r, true)
 		require.Len(t, findings, 1, name)
 		assert.Contains(t, findings[0].Fix, "SENTINEL RESET", name)
@@ -213,9 +219,9 @@ func TestAFixedIDIsAdvisedOnlyWhenDeadSentinelsPileUp(t *testing.T) {
 }
 
 func TestTheFindingsOfALargeClusterStayShort(t *testing.T) {
-	r := healthy(node.ByCluster)
+	r := healthy(roster.ByCluster)
 	for i := range 100 {
-		r.Entries = append(r.Entries, node.Entry{Endpoint: fmt.Sprint(i), Shard: fmt.Sprint(i), Carries: true, Err: redis.Error(strings.Repeat("x", 4000))})
+		r.Entries = append(r.Entries, roster.Entry{Endpoint: fmt.Sprint(i), Shard: fmt.Sprint(i), Carries: true, Err: redis.Error(strings.Repeat("x", 4000))})
 	}
 	_, findings, _ := admin.JudgeRoster(r, false)
 	assert.Len(t, findings, 2)

@@ -1,11 +1,11 @@
 package admin
 
-import "github.com/redquorum/go-redlock/internal/node"
+import "github.com/redquorum/go-redlock/internal/roster"
 
 func init() { maxListed = 2000 } // fewer than a test can make
 
 // JudgeRoster returns what Check makes of a roster.
-func JudgeRoster(r node.Roster, guarded bool) (_ []Member, _ []Finding, fragile bool) {
+func JudgeRoster(r roster.Roster, guarded bool) (_ []Member, _ []Finding, fragile bool) {
 	c := newCrew("node", r, guarded)
 	return c.members, c.findings(), c.fragile()
 }

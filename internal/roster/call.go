@@ -1,10 +1,9 @@
-package node
+package roster
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,51 +26,22 @@ var ErrNotAsked = errors.New("a redigo pool can dial one server only")
 
 var errImpostor = errors.New("from here, the address leads to another server than was announced")
 
-// rollCall gathers a [Roster]. Each question has a connection of its own, so it delays no lock.
-type rollCall struct {
-	clock   clock.Clock
-	timeout time.Duration
-	// open returns a pool for an endpoint, which the caller closes.
-	open func(endpoint string) (*pool.Pool, error)
+// Call gathers a [Roster]. Each question has a connection of its own, so it delays no lock.
+type Call struct {
+	Clock   clock.Clock
+	Timeout time.Duration // the node timeout
+	// Open returns a pool for an endpoint, which the caller closes.
+	Open func(endpoint string) (*pool.Pool, error)
 }
 
-// Roster asks the servers behind a node, beginning with via, whose INFO is shown if it has replied.
-// The roster of a lone server is empty, and costs nothing.
-func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fields) Roster {
-	c := rollCall{clock: s.Clock, timeout: s.Node.Timeout}
-	slotMap, _ := via.Cluster()
-	clustered := slotMap != nil || shown["cluster_enabled"] == "1"
-	switch n := n.(type) {
-	case *group:
-		c.open = func(endpoint string) (*pool.Pool, error) { return n.Member(endpoint, nil) }
-		return c.ofGroup(ctx, n)
-	case *cluster:
-		c.open = func(endpoint string) (*pool.Pool, error) { return n.seed.Member(endpoint, nil) }
-		clustered = clustered || n.isActive()
-	default:
-		c.open = func(string) (*pool.Pool, error) { return nil, ErrNotAsked }
-	}
-	if clustered {
-		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
-		informants := slices.Insert(others, 0, via)
-		if n, ok := n.(*cluster); ok {
-			spares := n.spareInformants(informants)
-			defer closeAll(spares)
-			informants = append(informants, spares...)
-		}
-		return c.ofCluster(ctx, informants, s.KeyPrefix)
-	}
-	return c.ofReplicated(ctx, via, shown)
-}
-
-// ofReplicated returns the roster of a master that no witness watches.
-func (c rollCall) ofReplicated(ctx context.Context, master *pool.Pool, shown info.Fields) (r Roster) {
+// OfReplicated returns the roster of a master that no witness watches.
+func (c Call) OfReplicated(ctx context.Context, master *pool.Pool, shown info.Fields) (r Roster) {
 	replicas := parseReplicas(shown)
 	if len(replicas) == 0 {
 		return r
 	}
 	e := Entry{Endpoint: master.Host(), Carries: true}
-	e.Err = c.converse(ctx, master, e.describer(c.clock))
+	e.Err = c.converse(ctx, master, e.describer(c.Clock))
 	r.Entries = append(r.Entries, e)
 	c.addReplicas(ctx, &r, master.Host(), replicas)
 	for i := range r.Entries[1:] {
@@ -85,11 +55,11 @@ func (c rollCall) ofReplicated(ctx context.Context, master *pool.Pool, shown inf
 }
 
 // addReplicas asks the replicas that the server at an endpoint has announced.
-func (c rollCall) addReplicas(ctx context.Context, r *Roster, announcer string, replicas []Entry) {
+func (c Call) addReplicas(ctx context.Context, r *Roster, announcer string, replicas []Entry) {
 	replicas = r.limit(replicas)
 	askEach(replicas, func(e *Entry) {
 		e.Role, e.Carries = AsReplica, true
-		c.visit(ctx, e, topology.Addresses(announcer, e.Endpoint), e.describer(c.clock))
+		c.visit(ctx, e, topology.Addresses(announcer, e.Endpoint), e.describer(c.Clock))
 	})
 	r.Entries = append(r.Entries, replicas...)
 }
@@ -111,10 +81,10 @@ func askEach(entries []Entry, ask func(*Entry)) {
 
 // visit talks to the server of an entry at the first address that works, which becomes its endpoint.
 // If none does, the first address and its error are kept.
-func (c rollCall) visit(ctx context.Context, e *Entry, addresses []string, talk func(redis.Conn) error) {
+func (c Call) visit(ctx context.Context, e *Entry, addresses []string, talk func(redis.Conn) error) {
 	var first error
 	for _, e.Endpoint = range addresses {
-		p, err := c.open(e.Endpoint)
+		p, err := c.Open(e.Endpoint)
 		if err == nil {
 			err = c.converse(ctx, p, talk)
 			_ = p.Close() // It returns no error.
@@ -134,14 +104,14 @@ func (e *Entry) fail(err error) {
 }
 
 // converse gives talk a new connection for two node timeouts, which allow a dozen round trips.
-func (c rollCall) converse(ctx context.Context, p *pool.Pool, talk func(redis.Conn) error) error {
+func (c Call) converse(ctx context.Context, p *pool.Pool, talk func(redis.Conn) error) error {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	conn, err := p.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	timer := time.AfterFunc(2*c.timeout, hangUp) // The connections of a tunnel may have no deadlines.
+	timer := time.AfterFunc(2*c.Timeout, hangUp) // The connections of a tunnel may have no deadlines.
 	if err = talk(conn); !timer.Stop() && err != nil {
 		return pool.ErrTimeout
 	}
@@ -152,14 +122,14 @@ func (c rollCall) converse(ctx context.Context, p *pool.Pool, talk func(redis.Co
 func (e *Entry) describer(ours clock.Clock) func(redis.Conn) error {
 	return func(conn redis.Conn) error {
 		text, err := redis.String(conn.Do("INFO"))
-		if err != nil && (!refused(err) || refusal.Of(err) == refusal.LoggedOut) {
+		if err != nil && (!refusal.IsReply(err) || refusal.Of(err) == refusal.LoggedOut) {
 			return err
 		}
 		e.Info = info.Parse(text)
 		r := pool.Reply{Sent: ours.Elapsed()}
 		r.Value, r.Err = conn.Do("TIME")
 		r.Received = ours.Elapsed()
-		if e.Clock = ReadClock(r); refused(r.Err) {
+		if e.Clock = ReadClock(r); refusal.IsReply(r.Err) {
 			return nil
 		}
 		return r.Err

@@ -1,4 +1,4 @@
-package node
+package roster
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/sentinels"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -32,7 +33,7 @@ func parseReplicas(fields info.Fields) (replicas []Entry) {
 			name, value, _ := strings.Cut(pair, "=")
 			values[name] = value
 		}
-		if endpoint := endpointOf(values["ip"], values["port"]); endpoint != "" {
+		if endpoint := sentinels.EndpointOf(values["ip"], values["port"]); endpoint != "" {
 			replicas = append(replicas, Entry{Endpoint: endpoint})
 		}
 	}
@@ -49,7 +50,7 @@ type instance struct {
 func parseInstances(reply []any) (instances []instance) {
 	for _, item := range reply {
 		fields, _ := redis.StringMap(item, nil)
-		if endpoint := endpointOf(fields["ip"], fields["port"]); endpoint != "" {
+		if endpoint := sentinels.EndpointOf(fields["ip"], fields["port"]); endpoint != "" {
 			e := Entry{Endpoint: endpoint, ID: fields["runid"], Flagged: hasFlag(fields["flags"], "s_down"), NoFailover: fields["slave-priority"] == "0"}
 			instances = append(instances, instance{e, unresponsive(fields) || hasFlag(fields["flags"], "slave") && outOfTouch(fields)})
 		}

@@ -1,4 +1,4 @@
-package node
+package roster
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/sentinels"
 	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -66,19 +68,20 @@ func (s *statement) suspects(e *Entry) bool {
 
 // sentinelCall is the part of a roll call that asks Sentinels.
 type sentinelCall struct {
-	rollCall
+	Call
 	masterName string
 
 	mu   sync.Mutex           // guards said while Sentinels are being asked
 	said map[string]statement // by endpoint
 }
 
-// ofGroup asks the listed Sentinels, those that they announce, the master and its replicas, in turn.
-func (c rollCall) ofGroup(ctx context.Context, g *group) Roster {
-	s := &sentinelCall{rollCall: c, masterName: g.masterName, said: make(map[string]statement)}
-	s.open = func(endpoint string) (*pool.Pool, error) { return g.poolOf(endpoint), nil }
+// OfGroup asks the listed Sentinels, those that they announce, the master and its replicas, in turn.
+// openSentinel is like Open, but for a Sentinel.
+func (c Call) OfGroup(ctx context.Context, masterName string, listed []string, openSentinel func(endpoint string) *pool.Pool) Roster {
+	s := &sentinelCall{Call: c, masterName: masterName, said: make(map[string]statement)}
+	s.Open = func(endpoint string) (*pool.Pool, error) { return openSentinel(endpoint), nil }
 	r := Roster{Overseer: BySentinels}
-	s.addListed(ctx, &r, g.listed)
+	s.addListed(ctx, &r, listed)
 	s.addAnnounced(ctx, &r)
 	s.noteVotes(&r)
 	leading, _ := r.Leading()
@@ -89,7 +92,7 @@ func (c rollCall) ofGroup(ctx context.Context, g *group) Roster {
 	suspectors := s.noteOutlooks(&r, leading.Vote)
 	master := Entry{Carries: true, Flagged: said.flagsMaster}
 	master.SuspectedBy = suspectors(&master)
-	c.visit(ctx, &master, topology.Addresses(witness, said.Master.Endpoint), master.describer(c.clock))
+	c.visit(ctx, &master, topology.Addresses(witness, said.Master.Endpoint), master.describer(c.Clock))
 	r.Entries = append(r.Entries, master)
 	if said.hidden != nil {
 		r.Hidden = said.hidden
@@ -132,7 +135,7 @@ func (s *sentinelCall) noteOutlooks(r *Roster, vote string) (suspectors func(*En
 }
 
 // addUnannounced looks in the master's INFO for the replicas that a Sentinel counts but does not list.
-func (c rollCall) addUnannounced(ctx context.Context, r *Roster, master *Entry, said *statement) {
+func (c Call) addUnannounced(ctx context.Context, r *Roster, master *Entry, said *statement) {
 	if r.Unlocated = max(0, said.replicaCount-len(said.replicas)); r.Unlocated == 0 {
 		return
 	}
@@ -238,7 +241,7 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 		said, err := hear(conn, s.masterName)
 		switch {
 		case err != nil:
-			return explained(err)
+			return sentinels.Explained(err)
 		case announced && said.ID == "" && said.Process == "":
 			return errNameless
 		case announced && said.ID != "" && said.ID != e.ID:
@@ -254,12 +257,12 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 
 // hear asks a Sentinel all that it knows. Only the commands that locking needs must be allowed.
 func hear(conn redis.Conn, name string) (said statement, err error) {
-	in, err := introduce(conn)
+	in, err := sentinels.Introduce(conn)
 	if err != nil {
 		return said, err
 	}
-	in.hidesPeers = true // A report has no flags, so those are read below.
-	if said.Report, err = in.report(conn, name); err != nil {
+	in.HidesPeers = true // A report has no flags, so those are read below.
+	if said.Report, err = in.Report(conn, name); err != nil {
 		return said, err
 	}
 	master, err := redis.StringMap(conn.Do("SENTINEL", "MASTER", name))
@@ -270,12 +273,12 @@ func hear(conn redis.Conn, name string) (said statement, err error) {
 	said.downAfter = parseMilliseconds(master["down-after-milliseconds"])
 	said.replicaCount, _ = strconv.Atoi(master["num-slaves"]) // Without the count, the list stands alone.
 	peers, err := redis.Values(conn.Do("SENTINEL", "SENTINELS", name))
-	if err != nil && !refused(err) {
+	if err != nil && !refusal.IsReply(err) {
 		return said, err
 	}
 	replicas, err := redis.Values(conn.Do("SENTINEL", "REPLICAS", name))
-	if refused(err) {
-		said.hidden, err = fmt.Errorf("SENTINEL REPLICAS: %w", explained(err)), nil
+	if refusal.IsReply(err) {
+		said.hidden, err = fmt.Errorf("SENTINEL REPLICAS: %w", sentinels.Explained(err)), nil
 	}
 	if err != nil {
 		return said, err

@@ -1,4 +1,4 @@
-package node
+package roster
 
 import (
 	"cmp"
@@ -17,16 +17,16 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// maxInformants bounds how many servers are asked in turn for the list of members.
-const maxInformants = 3
+// MaxSources bounds how many servers are asked in turn for the list of members.
+const MaxSources = 3
 
 var errNoAddress = errors.New("the cluster knows no address for it (noaddr), as when its server has come back with a new id")
 
-// ofCluster has one of the informants list the members, and then asks each of those.
-func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
+// OfCluster has one of the informants list the members, and then asks each of those.
+func (c Call) OfCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
 	r := Roster{Overseer: ByCluster}
 	var members []Entry
-	for _, p := range informants[:min(len(informants), maxInformants)] {
+	for _, p := range informants[:min(len(informants), MaxSources)] {
 		if members, r.Hidden = c.listMembers(ctx, p, keyPrefix); len(members) > 0 {
 			break
 		}
@@ -47,7 +47,7 @@ func (c rollCall) ofCluster(ctx context.Context, informants []*pool.Pool, keyPre
 }
 
 // visitMember asks a member, unless it has no address and its id stands in for the endpoint.
-func (c rollCall) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
+func (c Call) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
 	if e.Endpoint == e.ID {
 		e.fail(errNoAddress)
 		return
@@ -55,37 +55,9 @@ func (c rollCall) visitMember(ctx context.Context, e *Entry, keyPrefix string) {
 	c.visit(ctx, e, []string{e.Endpoint}, c.memberHearing(e, keyPrefix))
 }
 
-// spareInformants returns new pools for other announced or listed members, so that a cluster with
-// few masters can be listed when those are down. The caller closes the pools.
-func (n *cluster) spareInformants(masters []*pool.Pool) (spares []*pool.Pool) {
-	taken := make(map[string]bool)
-	for _, p := range masters {
-		taken[p.Host()] = true
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for range maxInformants - len(masters) {
-		endpoint := n.view.Contact(func(endpoint string) bool { return taken[endpoint] })
-		if taken[endpoint] {
-			break
-		}
-		taken[endpoint] = true
-		if p, err := n.seed.Member(endpoint, nil); err == nil {
-			spares = append(spares, p)
-		}
-	}
-	return spares
-}
-
-func closeAll(pools []*pool.Pool) {
-	for _, p := range pools {
-		_ = p.Close() // It returns no error.
-	}
-}
-
 // listMembers returns the members that a server knows, and why there may be more.
-func (c rollCall) listMembers(ctx context.Context, p *pool.Pool, keyPrefix string) (members []Entry, hidden error) {
-	if member, err := c.open(p.Host()); err == nil { // Only such a pool admits the map of a large cluster.
+func (c Call) listMembers(ctx context.Context, p *pool.Pool, keyPrefix string) (members []Entry, hidden error) {
+	if member, err := c.Open(p.Host()); err == nil { // Only such a pool admits the map of a large cluster.
 		defer func() { _ = member.Close() }() // It returns no error.
 		p = member
 	}
@@ -155,9 +127,9 @@ func getsLocks(r slots.Range, keyPrefix string) bool {
 
 // memberHearing returns the conversation with a member. Its vote is the set of masters that get
 // locks, and not their slots, so that resharding is no disagreement.
-func (c rollCall) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
+func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 	return func(conn redis.Conn) error {
-		if err := e.describer(c.clock)(conn); err != nil {
+		if err := e.describer(c.Clock)(conn); err != nil {
 			return err
 		}
 		s, err := guide.AskCluster(conn.Do, e.Endpoint)

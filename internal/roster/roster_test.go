@@ -1,4 +1,4 @@
-package node
+package roster
 
 import (
 	"context"
@@ -34,9 +34,9 @@ func TestManyHungServersTakeAsLongAsOne(t *testing.T) {
 			conn, _ := net.Pipe()
 			return conn, nil
 		}
-		c := rollCall{clock: clock.System(), timeout: time.Second}
-		c.open = func(endpoint string) (*pool.Pool, error) {
-			return pool.New(pool.Config{Address: endpoint, Dial: hang, Timeout: c.timeout, Clock: c.clock})
+		c := Call{Clock: clock.System(), Timeout: time.Second}
+		c.Open = func(endpoint string) (*pool.Pool, error) {
+			return pool.New(pool.Config{Address: endpoint, Dial: hang, Timeout: c.Timeout, Clock: c.Clock})
 		}
 		replicas := make([]Entry, 1000)
 		for i := range replicas {
@@ -56,7 +56,7 @@ func TestAMemberWithoutAnAddressIsNotDialled(t *testing.T) {
 	listed := slots.ParseRoster("d :0@0 slave,noaddr,nofailover a 0 0 1 disconnected\n", "seed:1").Entries
 	members := mergeMembers(slots.Map{}, listed, "")
 	require.Len(t, members, 1)
-	rollCall{}.visitMember(t.Context(), &members[0], "")
+	Call{}.visitMember(t.Context(), &members[0], "")
 	assert.Equal(t, Entry{Endpoint: "d", ID: "d", Role: AsReplica, Shard: "a", NoFailover: true, Err: errNoAddress}, members[0])
 }
 
