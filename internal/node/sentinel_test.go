@@ -16,10 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/testkit/canned"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -31,7 +31,7 @@ const (
 
 // names returns a Sentinel's replies to one question.
 func names(host string, epoch int) string {
-	return fmt.Sprintf("*2\r\n$12\r\nconfig-epoch\r\n$%d\r\n%d\r\n*2\r\n+%s\r\n+1\r\n*0\r\n", len(strconv.Itoa(epoch)), epoch, host)
+	return canned.Words(fmt.Sprint("config-epoch ", epoch)) + canned.Array(canned.Text(host), canned.Text("1")) + canned.Array()
 }
 
 type fakeGroup struct {
@@ -54,20 +54,17 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 		if reply == dead {
 			return nil, io.ErrClosedPipe
 		}
-		client, server := net.Pipe()
-		go func() {
-			for conn := redis.NewConn(server, 0, 0); conn.Err() == nil; {
-				switch args, _ := redis.Strings(conn.Receive()); {
-				case len(args) == 2 && args[1] == "MYID":
-					_, _ = fmt.Fprintf(server, "+%d\r\n", i)
-				case len(args) == 3 && args[1] == "MASTER":
-					f.questions.Add(1)
-					time.Sleep(time.Duration(i)*time.Millisecond + time.Duration(f.delay.Load()))
-					_, _ = io.WriteString(server, reply)
-				}
+		return canned.Dial(func(args []string) string {
+			switch {
+			case len(args) == 2 && args[1] == "MYID":
+				return canned.Text(strconv.Itoa(i))
+			case len(args) == 3 && args[1] == "MASTER": // The replies to the commands that follow it come with this one.
+				f.questions.Add(1)
+				time.Sleep(time.Duration(i)*time.Millisecond + time.Duration(f.delay.Load()))
+				return reply
 			}
-		}()
-		return client, nil
+			return ""
+		}), nil
 	}
 	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Clock: clock.System(), Logger: slog.Default()}, new(Claims))
 	require.NoError(t, err)

@@ -3,7 +3,6 @@ package roster
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/canned"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -78,60 +78,29 @@ func TestWhichReplicasASentinelWouldPromote(t *testing.T) {
 	}
 }
 
-// cannedSentinel replies to each command by its first two words. It hangs up on an unknown one.
-type cannedSentinel struct {
-	redis.Conn
-	replies map[string]any
-	pending []any
-}
-
-// newCannedSentinel returns a Sentinel whose last valid replies from the master, a replica and
-// another Sentinel are all of one age.
-func newCannedSentinel(age time.Duration) *cannedSentinel {
-	server := func(flags string) (words []any) {
-		for word := range strings.FieldsSeq(fmt.Sprintf("ip h port 1 runid a config-epoch 0 flags %s last-ok-ping-reply %d", flags, age.Milliseconds())) {
-			words = append(words, []byte(word))
-		}
-		return words
+// sentinelWith returns a connection to a Sentinel whose last valid replies from the master, a replica
+// and another Sentinel are all of one age.
+func sentinelWith(t *testing.T, age time.Duration, infoReply string) redis.Conn {
+	t.Helper()
+	server := func(flags string) string {
+		return canned.Words(fmt.Sprintf("ip h port 1 runid a config-epoch 0 flags %s last-ok-ping-reply %d", flags, age.Milliseconds()))
 	}
-	return &cannedSentinel{replies: map[string]any{
-		"SENTINEL MYID":                    "me",
-		"SENTINEL GET-MASTER-ADDR-BY-NAME": []any{"h", "1"},
-		"SENTINEL MASTER":                  server("master"),
-		"SENTINEL REPLICAS":                []any{server("slave")},
-		"SENTINEL SENTINELS":               []any{server("sentinel")},
-	}}
-}
-
-func (c *cannedSentinel) Flush() error { return nil }
-
-func (c *cannedSentinel) Send(command string, args ...any) error {
-	reply, known := c.replies[fmt.Sprintf("%s %v", command, args[0])]
-	if !known {
-		return io.EOF
+	replies := map[string]string{ // by the second word of the command
+		"MYID":                    canned.Text("me"),
+		"GET-MASTER-ADDR-BY-NAME": canned.Words("h 1"),
+		"MASTER":                  server("master"),
+		"REPLICAS":                canned.Array(server("slave")),
+		"SENTINELS":               canned.Array(server("sentinel")),
+		"sentinel":                infoReply,
 	}
-	c.pending = append(c.pending, reply)
-	return nil
-}
-
-func (c *cannedSentinel) Receive() (reply any, _ error) {
-	reply, c.pending = c.pending[0], c.pending[1:]
-	if err, failed := reply.(error); failed {
-		return nil, err
-	}
-	return reply, nil
-}
-
-func (c *cannedSentinel) Do(command string, args ...any) (any, error) {
-	if err := c.Send(command, args...); err != nil {
-		return nil, err
-	}
-	return c.Receive()
+	conn := redis.NewConn(canned.Dial(func(command []string) string { return replies[command[1]] }), 0, 0)
+	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
+	return conn
 }
 
 func TestAServerIsSuspectedAfterFiveSecondsWithoutAValidReply(t *testing.T) {
 	for age, suspected := range map[time.Duration]bool{5000 * time.Millisecond: false, 5001 * time.Millisecond: true} {
-		said, err := hear(newCannedSentinel(age), "locks")
+		said, err := hear(sentinelWith(t, age, canned.Text("")), "locks")
 		require.NoError(t, err)
 		for _, role := range []Role{AsMaster, AsReplica, AsSentinel} {
 			assert.Equal(t, suspected, said.suspects(&Entry{Role: role, ID: "a"}), "role %d after %v", role, age)
@@ -141,14 +110,12 @@ func TestAServerIsSuspectedAfterFiveSecondsWithoutAValidReply(t *testing.T) {
 }
 
 func TestTiltModeIsSeenIfTheSentinelAllowsInfo(t *testing.T) {
-	for reply, tilted := range map[any]bool{
-		"# Sentinel\r\nsentinel_tilt:1\r\n":                                          true,
-		"# Sentinel\r\nsentinel_tilt:0\r\n":                                          false,
-		redis.Error("NOPERM this user has no permissions to run the 'info' command"): false,
+	for reply, tilted := range map[string]bool{
+		canned.Text("# Sentinel\r\nsentinel_tilt:1\r\n"):                     true,
+		canned.Text("# Sentinel\r\nsentinel_tilt:0\r\n"):                     false,
+		"-NOPERM this user has no permissions to run the 'info' command\r\n": false,
 	} {
-		sentinel := newCannedSentinel(0)
-		sentinel.replies["INFO sentinel"] = reply
-		said, err := hear(sentinel, "locks")
+		said, err := hear(sentinelWith(t, 0, reply), "locks")
 		require.NoError(t, err)
 		assert.Equal(t, tilted, said.outlook().Tilted, reply)
 	}
