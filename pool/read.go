@@ -13,7 +13,7 @@ func (p *Pool) read(l *link) {
 	if l.wire != nil {
 		l.wire.taken = l.wire.framing.replies // those of the handshake
 		// First let those run who have their replies: they write, and one system call reads several answers.
-		l.wire.beforeRead = p.awaitCompany
+		l.wire.beforeRead = p.yieldToBatch
 	}
 	for p.readReply(l) {
 		p.lend(l)
@@ -61,7 +61,7 @@ func (p *Pool) replied(l *link, result Result) bool {
 			p.heardAt = c.sent
 		}
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
-			p.master = true
+			p.wasMaster = true
 			retried = p.verifyLateGrantLocked(&c, result)
 		} else if c.acquires() {
 			retried = p.retryOvertakerLocked(l, c)
@@ -128,7 +128,7 @@ func (p *Pool) retryOvertakerLocked(l *link, c Call) bool {
 // the address may have led to a master before and may soon do so again, Sentinels may lag, or the
 // next credentials may be better.
 func (p *Pool) transientLocked(l *link, kind refusal.Kind, err error) error {
-	wasMaster := p.master || p.address.MasterName != "" || p.config.Clock.Elapsed()-l.since >= follow.Settled
+	wasMaster := p.wasMaster || p.address.MasterName != "" || p.config.Clock.Elapsed()-l.since >= follow.Settled
 	if p.reroutes(kind) || kind == refusal.ReadOnly && wasMaster || kind == refusal.LoggedOut && p.config.Credentials != nil {
 		return refusal.Transient(err)
 	}

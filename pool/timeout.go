@@ -264,9 +264,9 @@ func (p *Pool) yield() {
 // starved reports whether recent yields took so long that a timeout says little about the node.
 func (p *Pool) starved() bool { return time.Duration(p.lag.Load()) > max(p.config.Timeout/2, minLag) }
 
-// awaitCompany lets other goroutines run, so that their calls share a system call. A starved process
+// yieldToBatch lets other goroutines run, so that their calls share a system call. A starved process
 // cannot afford that wait.
-func (p *Pool) awaitCompany() {
+func (p *Pool) yieldToBatch() {
 	if !p.starved() {
 		runtime.Gosched()
 	}

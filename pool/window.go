@@ -136,8 +136,8 @@ func (p *Pool) measureLocked(l *link, c *Call) {
 	if c.Began < max(l.since, l.resumed, l.unblocked) || c.resent {
 		return
 	}
-	p.measurable++
-	if p.measurable > few && p.measurable%few != 0 {
+	p.replies++
+	if p.replies > few && p.replies%few != 0 {
 		return
 	}
 	now := p.config.Clock.Elapsed()

@@ -101,7 +101,7 @@ func (p *Pool) write(l *link, yield bool) {
 	defer p.wg.Done()
 	for ; ; yield = true {
 		if yield {
-			p.awaitCompany()
+			p.yieldToBatch()
 		}
 		p.mu.Lock()
 		if !p.moreLocked(l) {

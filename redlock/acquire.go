@@ -121,7 +121,8 @@ type target struct {
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
 
-	tolerates time.Duration // for how long the next attempt may wait for the failover guard; 0 for a single one
+	single    bool          // the caller makes one attempt, and joins no queue
+	tolerates time.Duration // for how long the next attempt may wait for the failover guard
 	hasTurn   bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
 	permit    *permit       // set if the lock is a permit of a semaphore
 }

@@ -12,12 +12,12 @@ import (
 // answer is a reply as the lease needs it, and what else it says.
 type answer struct {
 	lease.Reply
-	refusal  scripts.Acquired // of an acquisition: who holds the keys, and for how long
-	called   []int            // of a release: positions of the keys for which a waiter was called
-	coming   time.Duration    // by then it has come
-	deferred bool             // of a reader's release: it has succeeded for the caller, but the cleanup must repeat it
-	stale    bool             // see [pool.Result]
-	err      error            // why the node did not do what it was asked to
+	refusal   scripts.Acquired // of an acquisition: who holds the keys, and for how long
+	called    []int            // of a release: positions of the keys for which a waiter was called
+	waiterDue time.Duration    // the woken waiter should arrive within this time
+	deferred  bool             // of a reader's release: it has succeeded for the caller, but the cleanup must repeat it
+	stale     bool             // see [pool.Result]
+	err       error            // why the node did not do what it was asked to
 }
 
 func (a answer) vote() Vote {
@@ -44,10 +44,9 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 		r = k.attempt
 	case lease.Renew:
 		r = k.renewal
-		if c.IsCheck() {
-			r = k.newRequest(lease.Renew, now)
-			r.presume(c.To, ballot{vote: VoteUnknown, err: errPending})
-		}
+	case lease.Check:
+		r = k.newRequest(lease.Check, now)
+		r.presume(c.To, ballot{vote: VoteUnknown, err: errPending})
 	case lease.Confirm:
 		r = k.newRequest(lease.Confirm, now)
 		r.presume(c.To, ballot{vote: VoteGranted}) // by returning the number
@@ -75,7 +74,7 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 func (k *Lock) writerScript(c lease.Command) (*scripts.Call, replyReader) {
 	keys, token, counters := k.keys, k.Token(), k.counters(c.Number)
 	switch {
-	case c.Op == lease.Acquire && k.config.Compat.DrawToken != nil: // the holder may have the same token
+	case c.Op == lease.Acquire && k.config.Compat.TokensMayRepeat(): // the holder may have the same token
 		return scripts.AcquireNew(keys, token, c.TTL, counters), readAcquired
 	case c.Op == lease.Acquire:
 		return scripts.Acquire(keys, token, c.TTL, counters), readAcquired
@@ -83,7 +82,7 @@ func (k *Lock) writerScript(c lease.Command) (*scripts.Call, replyReader) {
 		return scripts.Resume(keys, token, c.TTL, counters), readResumed
 	case c.Op == lease.Resume:
 		return scripts.Resume(keys, token, c.TTL, counters), readRenewed
-	case c.Op == lease.Renew:
+	case c.Op == lease.Renew, c.Op == lease.Check: // With a TTL of 0, the script prolongs nothing.
 		return scripts.Renew(keys, token, c.TTL, counters), readRenewed
 	case c.Op == lease.Confirm:
 		return scripts.Confirm(keys, token, counters), readConfirmed
@@ -167,7 +166,7 @@ func readReleased(reply any, keys int) answer {
 	if released.Deferred {
 		return answer{Reply: lease.Reply{Result: lease.Failed}, deferred: true}
 	}
-	a := answer{Reply: lease.Reply{Result: lease.Done}, called: released.Called, coming: released.Coming}
+	a := answer{Reply: lease.Reply{Result: lease.Done}, called: released.Called, waiterDue: released.Coming}
 	if released.Deleted < keys {
 		a.Result, a.err = lease.Missing, errMissing
 	}
@@ -199,7 +198,7 @@ func (k *Lock) readerScript(c lease.Command) (*scripts.Call, replyReader) {
 		return scripts.Share(key, token, c.TTL), readAcquired
 	case c.Op == lease.Refill:
 		return scripts.RefillShare(key, token, c.TTL), readAcquired
-	case c.Op == lease.Renew:
+	case c.Op == lease.Renew, c.Op == lease.Check: // With a TTL of 0, the script prolongs nothing.
 		return scripts.RenewShare(key, token, c.TTL), readRenewed
 	}
 	return scripts.ReleaseShare(key, token), readReleased

@@ -48,8 +48,7 @@ type wait struct {
 	locker   *Locker
 	strategy strategy
 
-	single bool  // the caller makes one attempt, and joins no queue
-	last   *miss // why it does not have the lock, or nil if that is not known yet
+	last *miss // why it does not have the lock, or nil if that is not known yet
 
 	// local is the local queue that the caller heads. Otherwise it points to the field alone.
 	local  *localQueue

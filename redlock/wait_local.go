@@ -19,7 +19,7 @@ type localQueues struct {
 	byKey map[localKey]*localQueue
 }
 
-// localKey says who shares a local queue. So nobody waits behind a caller who is more patient, or tries much less often.
+// localKey says who shares a local queue. Callers share one only if their outage tolerance is equal and their retry delay similar.
 type localKey struct {
 	keys            string
 	outageTolerance time.Duration

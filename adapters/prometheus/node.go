@@ -16,7 +16,7 @@ import (
 // granted or refused vote ends that sooner, but the vote of the slowest node often comes too late to count.
 const disabledFor = 5 * time.Minute
 
-// nodes are those that a Locker has, as far as they have shown.
+// nodes has the nodes that events have named so far.
 type nodes struct {
 	vectors                           *vectors
 	began                             time.Time

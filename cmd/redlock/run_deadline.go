@@ -14,7 +14,7 @@ import (
 // that what runs under the lock is gone by then.
 var errRunningOut = errors.New("the lock is running out")
 
-// Why it does, when no renewal has failed.
+// Causes of errRunningOut, other than a renewal that has failed.
 var (
 	errMaximum    = errors.New("the maximum hold is nearly over (--max-hold)")
 	errNotRenewed = errors.New("no renewal was made in time") // this process was paused
@@ -31,7 +31,7 @@ func keep(parent context.Context, lock *redlock.Lock, grace, margin time.Duratio
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		why := errNotRenewed // unless that is tried
+		why := errNotRenewed // until a renewal is tried
 		for ctx.Err() == nil {
 			left := lock.Validity() - grace
 			switch {
@@ -45,7 +45,7 @@ func keep(parent context.Context, lock *redlock.Lock, grace, margin time.Duratio
 			case left <= margin:
 				attempt, done := context.WithTimeout(ctx, left)
 				if err := lock.Renew(attempt); err == nil {
-					why = errMaximum // if it is no longer than before
+					why = errMaximum // reported if renewing no longer extends the lock
 				} else if attempt.Err() == nil || !errors.Is(why, redlock.ErrNoQuorum) {
 					why = err // A renewal that was cut short knows less than one that has failed.
 				}

@@ -72,6 +72,9 @@ type Compat struct {
 	FinishAttempts bool
 }
 
+// TokensMayRepeat reports whether another lock on the same keys may have the same token.
+func (c *Compat) TokensMayRepeat() bool { return c.DrawToken != nil }
+
 // Unlimited is the MaxWait that sets no limit.
 const Unlimited time.Duration = math.MaxInt64
 

@@ -30,3 +30,7 @@ func (f Fields) Int(name string) (int64, bool) {
 	}
 	return n, true
 }
+
+// IsID reports whether text identifies a server, as a run id, a replication id or the id of a cluster's
+// member. It does not if it is empty or all zeros, which some services show in place of an id.
+func IsID(text string) bool { return strings.Trim(text, "0") != "" }

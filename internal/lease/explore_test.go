@@ -202,7 +202,7 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 	if cmd.To != 0 && cmd.Op == Refill && w.lease[c].Resuming {
 		w.bad = "a resume that can still fail sets keys"
 	}
-	if cmd.To != 0 && cmd.Op == Renew && w.lease[c].Phase == Held && w.valid(c) == 0 {
+	if cmd.To != 0 && (cmd.Op == Renew || cmd.Op == Check) && w.lease[c].Phase == Held && w.valid(c) == 0 {
 		w.bad = "a renewal is sent after the deadline"
 	}
 	if cmd.To != 0 && cmd.Op == Release && w.ghost[c].resuming {
@@ -222,7 +222,8 @@ func (x *explorer) post(w *world, c int, cmd Command) {
 		}
 		m := msg{op: cmd.Op, number: uint8(cmd.Number), until: int8(cmd.At + cmd.TTL - now), ttl: int8(cmd.TTL)}
 		m.more = int8(w.lease[c].KeysTTL(cmd) - cmd.TTL)
-		if m.check = cmd.IsCheck(); m.check {
+		if m.check = cmd.Op == Check; m.check {
+			m.op = Renew // The nodes run the same script.
 			m.until += x.ttl
 		}
 		l := &w.site[n].link[c]
@@ -829,6 +830,7 @@ func (x *explorer) hear(w *world, c, n int) {
 	}
 	cmd := Command{Op: m.op, At: now + time.Duration(m.until-m.ttl), TTL: time.Duration(m.ttl)}
 	if m.check {
+		cmd.Op = Check
 		cmd.At -= time.Duration(x.ttl)
 	}
 	reply := Reply{Result: m.result}

@@ -35,10 +35,11 @@ type Op uint8
 const (
 	Acquire Op = iota + 1 // set the keys if all are free; draw a fencing number
 	Resume                // renew the keys if all hold the token; draw a fencing number
-	Renew                 // renew the keys if all hold the token; with a TTL of 0, only check that
+	Renew                 // renew the keys if all hold the token
 	Refill                // set the keys again, on a node that lost them, if none is taken
 	Confirm               // raise the fencing counter to Number if the keys hold the token
 	Release               // delete the keys that hold the token, or let them expire after TTL
+	Check                 // only tell whether all keys hold the token; its TTL is 0
 )
 
 // Command is what to send to the nodes in To. If To is empty, there is nothing to send.
@@ -49,9 +50,6 @@ type Command struct {
 	TTL    time.Duration // of the keys
 	Number uint64        // the fencing number, of Refill and Confirm
 }
-
-// IsCheck reports whether the command comes from [Lease.Check].
-func (c Command) IsCheck() bool { return c.Op == Renew && c.TTL == 0 }
 
 // Result is what became of a command on one node.
 type Result uint8
@@ -167,7 +165,7 @@ func (l *Lease) Renewed() time.Duration { return l.promised() + l.Drift - l.TTL 
 
 // KeysTTL returns the TTL that the nodes are told to give the keys.
 func (l *Lease) KeysTTL(c Command) time.Duration {
-	if c.Op == Release || c.Op == Confirm || c.IsCheck() {
+	if c.Op == Release || c.Op == Confirm || c.Op == Check {
 		return c.TTL
 	}
 	return max(c.TTL+l.Floor.Margin, l.Floor.From+l.Floor.Keys-c.At)
@@ -223,7 +221,7 @@ func (l *Lease) Renew(now time.Duration) Command {
 // frequent checks could put the refill off for as long as one node is slow.
 func (l *Lease) Check(now time.Duration) Command {
 	c := l.Renew(now)
-	c.TTL = 0
+	c.Op, c.TTL = Check, 0
 	c.To &= l.where(func(n Node) bool { return n.Missed == 0 })
 	return c
 }
@@ -366,7 +364,7 @@ func (l *Lease) account(now time.Duration, n *Node, c Command, r Reply) {
 		default: // a refill that was refused leaves what there was, perhaps some of several keys
 			n.Keys = Maybe
 		}
-	case Resume, Renew:
+	case Resume, Renew, Check:
 		if r.Result == Done && n.Keys == Late && !l.Shared {
 			n.Keys = Maybe // only the late command can have set the keys
 		}
@@ -389,7 +387,7 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	if c.Op == Confirm {
 		return
 	}
-	if c.IsCheck() && r.Result == Done && n.Server != r.Server {
+	if c.Op == Check && r.Result == Done && n.Server != r.Server {
 		return // a check brings no promise that could replace that of the former server
 	}
 	if r.Result <= Taken && n.Server != r.Server {
@@ -398,11 +396,11 @@ func (l *Lease) promise(n *Node, c Command, r Reply) {
 	until := c.At + c.TTL - l.Drift
 	ifRenewed := c.At + l.TTL - l.Drift
 	switch {
-	case r.Result == Done && c.IsCheck():
+	case r.Result == Done && c.Op == Check:
 		n.Checked, n.Missed = max(n.Checked, ifRenewed), 0
 	case r.Result == Done:
 		n.Until, n.Missed = max(n.Until, until), 0
-	case r.Result == Missing, r.Result == Taken && c.Op == Renew: // a rival's key may be gone before the refill
+	case r.Result == Missing, r.Result == Taken && (c.Op == Renew || c.Op == Check): // a rival's key may be gone before the refill
 		n.Until, n.Checked, n.Missed = 0, 0, ifRenewed
 	case r.Result == Taken:
 		n.Until, n.Checked, n.Missed = 0, 0, 0
@@ -437,7 +435,7 @@ func (l *Lease) vote(n *Node, c Command, r Reply) {
 		if r.Result <= Taken {
 			n.Voted = r.Result == Done && r.Number == l.Number
 		}
-	case Renew, Refill, Release: // are no votes
+	case Renew, Refill, Release, Check: // are no votes
 	}
 }
 

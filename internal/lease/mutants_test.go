@@ -47,7 +47,7 @@ var mutants = []struct{ about, old, new, config string }{
 	{"a late reply counts as not executed", "l.Nodes[node].Pending = false\n", "l.Nodes[node] = Node{}\n", "one-slow"},
 	{"a server has a vote for each address", "other >= 0 {", "false {", "one-stray"},
 	{"a promise does not name its server", "= 0, 0, r.Server", "= 0, 0, 0", "one-stray"},
-	{"a check at a new server voids the promise", "if c.IsCheck() && r.Result == Done && n.Server != r.Server {", "if false {", "one-successor"},
+	{"a check at a new server voids the promise", "if c.Op == Check && r.Result == Done && n.Server != r.Server {", "if false {", "one-successor"},
 	{"a node keeps the name of its first server", "r.Result <= Taken && n.Server != r.Server", "r.Result <= Taken && n.Server == 0", "one-stray-deep"},
 	{"a new server inherits the promise", "n.Until, n.Checked, n.Server = 0, 0, r.Server", "n.Server = r.Server", "one-stray-deep"},
 	{"the keys do not last for the floor", "l.Floor.From+l.Floor.Keys-c.At", "0", "one-floor"},

@@ -22,11 +22,11 @@ import (
 // maxMembers bounds the pools that a cluster can make us open. Redis advises no more servers either.
 const maxMembers = 1000
 
-// cluster is the node of an address that may belong to a Redis Cluster. Only a connection can tell,
-// so every plain address begins as one. Until its server shows a cluster, all keys stay with the seed.
+// direct is the node of an address without Sentinels: a plain server, or a member of a Redis Cluster.
+// Only a connection can tell which. Until its server shows a cluster, all keys stay with the seed.
 //
 // A [topology.Cluster] decides whom to believe. This type has a pool for each server in use.
-type cluster struct {
+type direct struct {
 	seed     *member // of the first address that was given
 	clock    clock.Clock
 	patience time.Duration // the node timeout
@@ -62,8 +62,8 @@ func (m *member) usable() bool {
 	return state != pool.Suspect && state != pool.Closed
 }
 
-func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
-	n := &cluster{seed: new(member), clock: c.Clock, patience: c.Timeout, claims: claims, work: gate.New(), counting: make(chan struct{}, 1)}
+func newDirect(c pool.Config, spares []string, claims *Claims) (Node, error) {
+	n := &direct{seed: new(member), clock: c.Clock, patience: c.Timeout, claims: claims, work: gate.New(), counting: make(chan struct{}, 1)}
 	n.health.report, n.replaced = c.Monitor, guide.Of(&c).Replaced
 	c.Monitor = func(change pool.Change) { n.changed(n.seed.Pool, change) }
 	guide.Of(&c).Locate = n.locate
@@ -80,10 +80,10 @@ func newCluster(c pool.Config, spares []string, claims *Claims) (Node, error) {
 	return n, nil
 }
 
-func (n *cluster) Name() string     { return n.seed.Name() }
-func (n *cluster) Endpoint() string { return n.seed.Endpoint() }
+func (n *direct) Name() string     { return n.seed.Name() }
+func (n *direct) Endpoint() string { return n.seed.Endpoint() }
 
-func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination, error) {
+func (n *direct) locate(_ context.Context, endpoint string) (guide.Destination, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	began := n.clock.Elapsed()
@@ -96,23 +96,23 @@ func (n *cluster) locate(_ context.Context, endpoint string) (guide.Destination,
 }
 
 // isActive reports whether the node is known to be a cluster.
-func (n *cluster) isActive() bool { return n.active.Load() }
+func (n *direct) isActive() bool { return n.active.Load() }
 
 // isPlain reports whether the node is known to be no cluster. A server whose INFO does not tell
 // shows its cluster by a redirect.
-func (n *cluster) isPlain() bool {
+func (n *direct) isPlain() bool {
 	m, known := n.seed.Cluster()
 	return known && m == nil && !n.isActive()
 }
 
-func (n *cluster) Route(key string) Route {
+func (n *direct) Route(key string) Route {
 	if n.isPlain() {
 		return n.seed.Pool
 	}
 	return &route{node: n, slot: slots.Of(key)}
 }
 
-func (n *cluster) Server(key string) *pool.Pool {
+func (n *direct) Server(key string) *pool.Pool {
 	if !n.isActive() {
 		return n.seed.Pool
 	}
@@ -120,7 +120,7 @@ func (n *cluster) Server(key string) *pool.Pool {
 }
 
 // owner returns the master of a slot, or else a server that will redirect to it.
-func (n *cluster) owner(slot int) *member {
+func (n *direct) owner(slot int) *member {
 	if !n.isActive() {
 		return n.seed
 	}
@@ -133,14 +133,14 @@ func (n *cluster) owner(slot int) *member {
 }
 
 // troubledLocked is a [topology.Troubled].
-func (n *cluster) troubledLocked(endpoint string) bool {
+func (n *direct) troubledLocked(endpoint string) bool {
 	m := n.members[endpoint]
 	return m != nil && (m.doubtful || !m.usable())
 }
 
 // withRefusal adds to the failure of one server that another refuses us for good, while no server has
 // sent a map. Otherwise a listed server that is down would hide a wrong password.
-func (n *cluster) withRefusal(err error) error {
+func (n *direct) withRefusal(err error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.masters != nil || pool.Permanent(err) {
@@ -154,7 +154,7 @@ func (n *cluster) withRefusal(err error) error {
 	return err
 }
 
-func (n *cluster) Servers() []*pool.Pool {
+func (n *direct) Servers() []*pool.Pool {
 	if !n.isActive() {
 		return []*pool.Pool{n.seed.Pool}
 	}
@@ -172,7 +172,7 @@ func (n *cluster) Servers() []*pool.Pool {
 
 // Stat adds up the calls and connections of the masters. The rest is that of a master that fails,
 // or else of one that is in use.
-func (n *cluster) Stat() pool.Stat {
+func (n *direct) Stat() pool.Stat {
 	var all pool.Stat
 	for _, p := range n.Servers() {
 		s, sum := p.Stat(), all
@@ -186,7 +186,7 @@ func (n *cluster) Stat() pool.Stat {
 }
 
 // memberLocked returns the member at an endpoint. A new one does not connect before its first call.
-func (n *cluster) memberLocked(endpoint string) (_ *member, err error) {
+func (n *direct) memberLocked(endpoint string) (_ *member, err error) {
 	switch {
 	case n.members == nil:
 		return nil, pool.ErrClosed
@@ -203,7 +203,7 @@ func (n *cluster) memberLocked(endpoint string) (_ *member, err error) {
 	return m, nil
 }
 
-func (n *cluster) memberOrSeedLocked(endpoint string) *member {
+func (n *direct) memberOrSeedLocked(endpoint string) *member {
 	if m, err := n.memberLocked(endpoint); err == nil {
 		return m
 	}
@@ -211,7 +211,7 @@ func (n *cluster) memberOrSeedLocked(endpoint string) *member {
 }
 
 // redirected returns the server that a redirect names. If the slot has moved, that server owns it.
-func (n *cluster) redirected(slot int, to string, moved bool) (*member, error) {
+func (n *direct) redirected(slot int, to string, moved bool) (*member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.active.Store(true)
@@ -233,7 +233,7 @@ func (n *cluster) redirected(slot int, to string, moved bool) (*member, error) {
 
 // reportNewOwnerLocked reports that a slot has another master. No pool can tell: each still leads to
 // its own server.
-func (n *cluster) reportNewOwnerLocked() {
+func (n *direct) reportNewOwnerLocked() {
 	if n.replaced != nil {
 		n.replaced()
 	}
@@ -241,7 +241,7 @@ func (n *cluster) reportNewOwnerLocked() {
 
 // replied notes the reply of a member. It returns an error if the reply must not count, because
 // another node is the same cluster.
-func (n *cluster) replied(m *member, err error) error {
+func (n *direct) replied(m *member, err error) error {
 	if !n.isActive() {
 		return nil
 	}
@@ -256,7 +256,7 @@ func (n *cluster) replied(m *member, err error) error {
 
 // assignLocked routes by the map of the view. It gives up on the servers that own no slots, if they
 // fail or the view has left their cluster.
-func (n *cluster) assignLocked() {
+func (n *direct) assignLocked() {
 	m, left := n.view.Map(), n.generation != n.view.Generation()
 	if left || n.view.Clustered() {
 		n.active.Store(n.view.Clustered())
@@ -297,7 +297,7 @@ func (n *cluster) assignLocked() {
 
 // retireLocked gives up on a server, so that the routes that wait for it can move on. The seed's
 // pool stays open, since its name may be the only way back to the cluster.
-func (n *cluster) retireLocked(endpoint string, m *member) {
+func (n *direct) retireLocked(endpoint string, m *member) {
 	if !n.work.Enter() {
 		return
 	}
@@ -313,7 +313,7 @@ func (n *cluster) retireLocked(endpoint string, m *member) {
 	}()
 }
 
-func (n *cluster) Close() error {
+func (n *direct) Close() error {
 	n.work.Close()
 	n.mu.Lock()
 	members := n.members

@@ -14,16 +14,16 @@ import (
 // and put into another cluster while its connections stay open.
 const showEvery = time.Second
 
-// testimony is what the server at an endpoint has shown, or why it has not.
-type testimony struct {
+// memberReply is what the server at an endpoint has shown, or why it has not.
+type memberReply struct {
 	endpoint string
 	server   topology.Server
 	err      error
 }
 
 // admit judges the server of a new connection to an endpoint, after a census if there is a doubt.
-func (n *cluster) admit(ctx context.Context, endpoint string, s topology.Server) error {
-	n.census(ctx, func(now time.Duration) bool { return n.view.Doubts(endpoint, s, now) }, &testimony{endpoint: endpoint, server: s})
+func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) error {
+	n.census(ctx, func(now time.Duration) bool { return n.view.Doubts(endpoint, s, now) }, &memberReply{endpoint: endpoint, server: s})
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now, before := n.clock.Elapsed(), n.view.Map()
@@ -41,7 +41,7 @@ func (n *cluster) admit(ctx context.Context, endpoint string, s topology.Server)
 
 // confirm has a member show its map ahead of a call that begins now, unless it has just done so. The
 // call need not wait: if the server has left, its connection ends before the next reply is read.
-func (n *cluster) confirm(m *member, now time.Duration) {
+func (n *direct) confirm(m *member, now time.Duration) {
 	if !n.isActive() {
 		return
 	}
@@ -61,7 +61,7 @@ func (n *cluster) confirm(m *member, now time.Duration) {
 }
 
 // hasLeft takes the result of confirm.
-func (n *cluster) hasLeft(m *member, r pool.Result) bool {
+func (n *direct) hasLeft(m *member, r pool.Result) bool {
 	s, err := guide.ReadMap(r.Reply, r.Err, m.Host())
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -78,8 +78,8 @@ func (n *cluster) hasLeft(m *member, r pool.Result) bool {
 }
 
 // census takes a census if one is needed, also after waiting for that of another caller. needed is
-// called with the mutex held. With a first testimony, a connection is waiting for the result.
-func (n *cluster) census(ctx context.Context, needed func(now time.Duration) bool, first *testimony) {
+// called with the mutex held. With a first memberReply, a connection is waiting for the result.
+func (n *direct) census(ctx context.Context, needed func(now time.Duration) bool, first *memberReply) {
 	n.mu.Lock()
 	wanted := needed(n.clock.Elapsed())
 	n.mu.Unlock()
@@ -104,10 +104,10 @@ func (n *cluster) census(ctx context.Context, needed func(now time.Duration) boo
 }
 
 // collect asks the witnesses of a census until it is concluded.
-func (n *cluster) collect(ctx context.Context, census *topology.Census, first *testimony) {
+func (n *direct) collect(ctx context.Context, census *topology.Census, first *memberReply) {
 	asking, cancel := context.WithTimeout(ctx, 3*n.patience+time.Duration(n.connectTook.Load()))
 	defer cancel()
-	answers, pending := make(chan testimony, len(census.Witnesses)+1), 0
+	answers, pending := make(chan memberReply, len(census.Witnesses)+1), 0
 	var prompt, overdue <-chan time.Time
 	witnesses := census.Witnesses
 	if first != nil {
@@ -124,12 +124,12 @@ func (n *cluster) collect(ctx context.Context, census *topology.Census, first *t
 		go func() {
 			defer n.work.Done()
 			s, err := n.examine(asking, endpoint)
-			answers <- testimony{endpoint, s, err}
+			answers <- memberReply{endpoint, s, err}
 		}()
 	}
 	var progress topology.Progress
 	for concluded := false; !concluded && progress != topology.Complete; {
-		var answer *testimony
+		var answer *memberReply
 		select {
 		case t := <-answers:
 			if answer, pending = &t, pending-1; pending == 0 {
@@ -150,7 +150,7 @@ func (n *cluster) collect(ctx context.Context, census *topology.Census, first *t
 }
 
 // conclude adds an answer, if there is one, and reports whether the census has had a result.
-func (n *cluster) conclude(census *topology.Census, answer *testimony, progress topology.Progress) bool {
+func (n *direct) conclude(census *topology.Census, answer *memberReply, progress topology.Progress) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if answer != nil && answer.err == nil {
@@ -164,7 +164,7 @@ func (n *cluster) conclude(census *topology.Census, answer *testimony, progress 
 }
 
 // examine asks a witness on a connection of its own, since a pool keeps none to a stranger.
-func (n *cluster) examine(ctx context.Context, endpoint string) (topology.Server, error) {
+func (n *direct) examine(ctx context.Context, endpoint string) (topology.Server, error) {
 	p, err := n.seed.Member(endpoint, nil)
 	if err != nil {
 		return topology.Server{}, err

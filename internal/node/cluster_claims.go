@@ -2,24 +2,24 @@ package node
 
 import (
 	"fmt"
-	"strings"
 	"sync"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
 // Claims keeps one cluster from voting as several nodes of a Locker. The zero value is ready to use.
 type Claims struct {
 	mu    sync.Mutex
-	nodes map[*cluster]map[string]bool // the ids of the members of each node that may vote
+	nodes map[*direct]map[string]bool // the ids of the members of each node that may vote
 }
 
 // claim returns an error if a server of the map belongs to another node.
-func (c *Claims) claim(n *cluster, m slots.Map) error {
+func (c *Claims) claim(n *direct, m slots.Map) error {
 	ids := make(map[string]bool)
 	for _, r := range m.Ranges {
 		for _, member := range r.Members {
-			ids[member.ID] = strings.Trim(member.ID, "0") != ""
+			ids[member.ID] = info.IsID(member.ID)
 		}
 	}
 	c.mu.Lock()
@@ -32,7 +32,7 @@ func (c *Claims) claim(n *cluster, m slots.Map) error {
 		}
 	}
 	if c.nodes == nil {
-		c.nodes = make(map[*cluster]map[string]bool)
+		c.nodes = make(map[*direct]map[string]bool)
 	}
 	c.nodes[n] = ids
 	return nil

@@ -27,7 +27,7 @@ type elections struct {
 
 // elect finds out whether most members name the server with a node id as the owner of the locks'
 // slot. A connection has reached that server at the endpoint. The slot goes to whom they name.
-func (n *cluster) elect(ctx context.Context, endpoint, id string) (guide.Verdict, error) {
+func (n *direct) elect(ctx context.Context, endpoint, id string) (guide.Verdict, error) {
 	owner, err := n.holdElection(ctx)
 	if err != nil {
 		return guide.Verdict{}, err
@@ -49,7 +49,7 @@ func (n *cluster) elect(ctx context.Context, endpoint, id string) (guide.Verdict
 }
 
 // install routes the locks' slot to the winner of an election.
-func (n *cluster) install(endpoint string) error {
+func (n *direct) install(endpoint string) error {
 	winner, err := n.redirected(n.elections.slot, endpoint, true)
 	if err != nil {
 		return err
@@ -61,34 +61,34 @@ func (n *cluster) install(endpoint string) error {
 }
 
 // keepWinnerLocked corrects the owners that a slot map has given.
-func (n *cluster) keepWinnerLocked() {
+func (n *direct) keepWinnerLocked() {
 	if e := n.elections; e != nil && e.winner != nil && n.clock.Elapsed() < e.wonAt+electedFor {
 		n.owners[e.slot] = e.winner
 	}
 }
 
 // holdElection carries out a [topology.Election]. It waits the longer, the slower its voters have been.
-func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
+func (n *direct) holdElection(ctx context.Context) (topology.Owner, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ballots, slowness, slow := make(chan ballot), time.After(n.patience/8), false
+	replies, slowness, slow := make(chan rosterReply), time.After(n.patience/8), false
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	election, began := n.view.Election(n.elections.slot), n.clock.Elapsed()
-	var asked []*witness[ballot]
+	var asked []*witness[rosterReply]
 	for ctx.Err() == nil {
 		ask, over := election.Next(slow)
 		for _, endpoint := range ask {
-			asked = append(asked, n.askLocked(endpoint, ballots, ctx.Done()))
+			asked = append(asked, n.askLocked(endpoint, replies, ctx.Done()))
 		}
 		left := began + longestPatience(asked) - n.clock.Elapsed()
 		if over || left <= 0 {
 			break
 		}
 		n.mu.Unlock()
-		var b ballot
+		var b rosterReply
 		select {
-		case b = <-ballots:
+		case b = <-replies:
 		case <-slowness:
 			slow = true
 		case <-time.After(left):
@@ -109,8 +109,8 @@ func (n *cluster) holdElection(ctx context.Context) (topology.Owner, error) {
 	return owner, err
 }
 
-// askLocked has the ballot of the server at an endpoint sent, unless it is unwanted by then.
-func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-chan struct{}) *witness[ballot] {
+// askLocked has the rosterReply of the server at an endpoint sent, unless it is unwanted by then.
+func (n *direct) askLocked(endpoint string, replies chan<- rosterReply, unwanted <-chan struct{}) *witness[rosterReply] {
 	v := n.elections.voters[endpoint]
 	if v == nil {
 		v = n.newVoter(endpoint)
@@ -118,10 +118,10 @@ func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-c
 	}
 	if v.askedAt = n.clock.Elapsed(); n.work.Enter() {
 		defer n.work.Done()
-		v.ask(func(b ballot, err error) {
+		v.ask(func(b rosterReply, err error) {
 			b.endpoint, b.err = endpoint, cmp.Or(err, b.err)
 			select {
-			case ballots <- b:
+			case replies <- b:
 			case <-unwanted:
 			}
 		})
@@ -130,7 +130,7 @@ func (n *cluster) askLocked(endpoint string, ballots chan<- ballot, unwanted <-c
 }
 
 // dismissIdleVotersLocked closes the connections that recent elections have not needed.
-func (n *cluster) dismissIdleVotersLocked() {
+func (n *direct) dismissIdleVotersLocked() {
 	const keptFor = time.Minute
 	var latest time.Duration
 	for _, v := range n.elections.voters {

@@ -20,7 +20,7 @@ type health struct {
 }
 
 // changed is the monitor of each server.
-func (n *cluster) changed(p *pool.Pool, change pool.Change) {
+func (n *direct) changed(p *pool.Pool, change pool.Change) {
 	n.health.note(p, change)
 	if change.Kind == pool.Failed {
 		n.requestRefresh()

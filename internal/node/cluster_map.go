@@ -24,7 +24,7 @@ type refresh struct{ running, wanted bool }
 
 var clusterSlots = scripts.Command("CLUSTER", "SLOTS")
 
-func (n *cluster) requestRefresh() {
+func (n *direct) requestRefresh() {
 	if n.isActive() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -32,7 +32,7 @@ func (n *cluster) requestRefresh() {
 	}
 }
 
-func (n *cluster) requestRefreshLocked() {
+func (n *direct) requestRefreshLocked() {
 	n.refresh.wanted = true
 	if n.refresh.running || !n.work.Enter() {
 		return
@@ -43,7 +43,7 @@ func (n *cluster) requestRefreshLocked() {
 
 // keepRefreshing reads the map whenever that is asked for, and also for as long as a master fails.
 // Nobody announces its successor, so otherwise a renewal or release would have to fail to find it.
-func (n *cluster) keepRefreshing() {
+func (n *direct) keepRefreshing() {
 	defer n.work.Done()
 	began := n.clock.Elapsed()
 	for due := began; ; {
@@ -64,7 +64,7 @@ func (n *cluster) keepRefreshing() {
 
 // startCensus takes a census in the background if one is due and none is running. It may wait long
 // for a master that hangs, and the map must be read meanwhile.
-func (n *cluster) startCensus() {
+func (n *direct) startCensus() {
 	if len(n.counting) == 0 {
 		n.work.Go(func() {
 			n.census(n.work.Closing, func(now time.Duration) bool { return n.view.CensusDue(now, n.troubledLocked) }, nil)
@@ -73,7 +73,7 @@ func (n *cluster) startCensus() {
 }
 
 // takeRefresh takes the pending request, if any, and decides whether the goroutine goes on.
-func (n *cluster) takeRefresh() refresh {
+func (n *direct) takeRefresh() refresh {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state := n.refresh
@@ -83,7 +83,7 @@ func (n *cluster) takeRefresh() refresh {
 }
 
 // sleep returns false if the node was closed first.
-func (n *cluster) sleep(d time.Duration) bool {
+func (n *direct) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -92,7 +92,7 @@ func (n *cluster) sleep(d time.Duration) bool {
 	}
 }
 
-func (n *cluster) Refresh(ctx context.Context) (err error) {
+func (n *direct) Refresh(ctx context.Context) (err error) {
 	if !n.isActive() && !n.isPlain() {
 		// This only connects: some proxies hang up at an unknown command.
 		if r := n.do(ctx, n.seed, scripts.Command("PING")); r.Sent != pool.Answered {
@@ -105,16 +105,16 @@ func (n *cluster) Refresh(ctx context.Context) (err error) {
 	const tries = 3 // a server that fails is in trouble, so the next try asks another
 	for range tries {
 		n.mu.Lock()
-		informant := n.memberOrSeedLocked(n.view.Informant(n.troubledLocked))
+		source := n.memberOrSeedLocked(n.view.Source(n.troubledLocked))
 		n.mu.Unlock()
-		if err = n.readMap(ctx, informant); err == nil || ctx.Err() != nil {
+		if err = n.readMap(ctx, source); err == nil || ctx.Err() != nil {
 			break
 		}
 	}
 	return err
 }
 
-func (n *cluster) do(ctx context.Context, m *member, call *scripts.Call) pool.Result {
+func (n *direct) do(ctx context.Context, m *member, call *scripts.Call) pool.Result {
 	results := make(chan pool.Result, 1)
 	m.Start(pool.Call{Script: call, Began: n.clock.Elapsed(), To: pool.ReceiverFunc(func(_ int, r pool.Result) { results <- r })})
 	select {
@@ -125,7 +125,7 @@ func (n *cluster) do(ctx context.Context, m *member, call *scripts.Call) pool.Re
 	}
 }
 
-func (n *cluster) readMap(ctx context.Context, from *member) error {
+func (n *direct) readMap(ctx context.Context, from *member) error {
 	r := n.do(ctx, from, clusterSlots)
 	s, err := guide.ReadMap(r.Reply, r.Err, from.Host())
 	if err != nil {
@@ -151,7 +151,7 @@ func (n *cluster) readMap(ctx context.Context, from *member) error {
 }
 
 // forgetFailedOwnersLocked lets a redirect lead away from a master that has failed, if no map can.
-func (n *cluster) forgetFailedOwnersLocked() {
+func (n *direct) forgetFailedOwnersLocked() {
 	for slot, m := range n.owners {
 		if n.masters == nil && m != nil && !m.usable() {
 			n.owners[slot] = nil

@@ -13,24 +13,24 @@ import (
 // voter asks one server of a cluster for its roster. The connection is not pinged. Each reply has the
 // server's node id, so a vote is never credited to the wrong member.
 type voter struct {
-	*witness[ballot]
+	*witness[rosterReply]
 	askedAt time.Duration // guarded by cluster.mu
 }
 
-// ballot is the answer of the server at an endpoint.
-type ballot struct {
+// rosterReply is the answer of the server at an endpoint.
+type rosterReply struct {
 	endpoint string
 	roster   slots.Roster
 	err      error
 }
 
-func (n *cluster) newVoter(endpoint string) *voter {
-	connect := func(ctx context.Context) (func() (ballot, error), error) { return n.connectVoter(ctx, endpoint) }
-	return &voter{witness: newWitness(n.work.Closing, witnessConfig[ballot]{timeout: n.patience, clock: n.clock, spawn: n.work.Go, connect: connect})}
+func (n *direct) newVoter(endpoint string) *voter {
+	connect := func(ctx context.Context) (func() (rosterReply, error), error) { return n.connectVoter(ctx, endpoint) }
+	return &voter{witness: newWitness(n.work.Closing, witnessConfig[rosterReply]{timeout: n.patience, clock: n.clock, spawn: n.work.Go, connect: connect})}
 }
 
 // connectVoter is called by a goroutine that the node waits for.
-func (n *cluster) connectVoter(ctx context.Context, endpoint string) (query func() (ballot, error), err error) {
+func (n *direct) connectVoter(ctx context.Context, endpoint string) (query func() (rosterReply, error), err error) {
 	server, err := n.seed.Member(endpoint, nil)
 	if err != nil {
 		return nil, err
@@ -40,11 +40,11 @@ func (n *cluster) connectVoter(ctx context.Context, endpoint string) (query func
 		_ = server.Close() // It returns no error.
 	})
 	conn, err := server.Connect(ctx)
-	return func() (ballot, error) {
+	return func() (rosterReply, error) {
 		text, err := redis.String(redis.DoWithTimeout(conn, 0, "CLUSTER", "NODES"))
 		if kind := refusal.Of(err); err != nil && (kind == refusal.None || kind == refusal.LoggedOut) {
-			return ballot{}, err
+			return rosterReply{}, err
 		}
-		return ballot{roster: slots.ParseRoster(text, endpoint), err: err}, nil // A new connection would be refused, too.
+		return rosterReply{roster: slots.ParseRoster(text, endpoint), err: err}, nil // A new connection would be refused, too.
 	}, err
 }

@@ -19,7 +19,7 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 	case *group:
 		c.Open = func(endpoint string) (*pool.Pool, error) { return n.Member(endpoint, nil) }
 		return c.OfGroup(ctx, n.masterName, n.listed, n.poolOf)
-	case *cluster:
+	case *direct:
 		c.Open = func(endpoint string) (*pool.Pool, error) { return n.seed.Member(endpoint, nil) }
 		clustered = clustered || n.isActive()
 	default:
@@ -27,20 +27,20 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 	}
 	if clustered {
 		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
-		informants := slices.Insert(others, 0, via)
-		if n, ok := n.(*cluster); ok {
-			spares := n.spareInformants(informants)
+		sources := slices.Insert(others, 0, via)
+		if n, ok := n.(*direct); ok {
+			spares := n.spareSources(sources)
 			defer closeAll(spares)
-			informants = append(informants, spares...)
+			sources = append(sources, spares...)
 		}
-		return c.OfCluster(ctx, informants, s.KeyPrefix)
+		return c.OfCluster(ctx, sources, s.KeyPrefix)
 	}
 	return c.OfReplicated(ctx, via, shown)
 }
 
-// spareInformants returns new pools for other announced or listed members, so that a cluster with
+// spareSources returns new pools for other announced or listed members, so that a cluster with
 // few masters can be listed when those are down. The caller closes the pools.
-func (n *cluster) spareInformants(masters []*pool.Pool) (spares []*pool.Pool) {
+func (n *direct) spareSources(masters []*pool.Pool) (spares []*pool.Pool) {
 	taken := make(map[string]bool)
 	for _, p := range masters {
 		taken[p.Host()] = true

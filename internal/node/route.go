@@ -27,7 +27,7 @@ const (
 // and then sends the refused ones and all later ones singly, in order, until none is left. To the
 // lease that is a command that is sent again, which its contract allows.
 type route struct {
-	node *cluster
+	node *direct
 	slot int
 
 	mu       sync.Mutex // guards what follows; nothing is delivered under it

@@ -24,7 +24,7 @@ const maxEntries = 128
 // ErrNotAsked is the error of an [Entry] that this client has no means to dial.
 var ErrNotAsked = errors.New("a redigo pool can dial one server only")
 
-var errImpostor = errors.New("from here, the address leads to another server than was announced")
+var errWrongServer = errors.New("from here, the address leads to another server than was announced")
 
 // Call gathers a [Roster]. Each question has a connection of its own, so it delays no lock.
 type Call struct {
@@ -48,7 +48,7 @@ func (c Call) OfReplicated(ctx context.Context, master *pool.Pool, shown info.Fi
 		// The master shows the address from which a replica has connected. Here it may be anybody's.
 		replica := &r.Entries[1+i]
 		if role := replica.Info["role"]; role == "master" || role != "" && replica.Info["master_replid"] != shown["master_replid"] {
-			replica.fail(errImpostor)
+			replica.fail(errWrongServer)
 		}
 	}
 	return r

@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -22,11 +23,11 @@ const MaxSources = 3
 
 var errNoAddress = errors.New("the cluster knows no address for it (noaddr), as when its server has come back with a new id")
 
-// OfCluster has one of the informants list the members, and then asks each of those.
-func (c Call) OfCluster(ctx context.Context, informants []*pool.Pool, keyPrefix string) Roster {
-	r := Roster{Overseer: ByCluster}
+// OfCluster has one of the sources list the members, and then asks each of those.
+func (c Call) OfCluster(ctx context.Context, sources []*pool.Pool, keyPrefix string) Roster {
+	r := Roster{Failover: ByCluster}
 	var members []Entry
-	for _, p := range informants[:min(len(informants), MaxSources)] {
+	for _, p := range sources[:min(len(sources), MaxSources)] {
 		if members, r.Hidden = c.listMembers(ctx, p, keyPrefix); len(members) > 0 {
 			break
 		}
@@ -114,7 +115,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 
 // identityOf falls back on the endpoint, because some services show no ids.
 func identityOf(m slots.Member) string {
-	if strings.Trim(m.ID, "0") == "" {
+	if !info.IsID(m.ID) {
 		return m.Endpoint
 	}
 	return m.ID
@@ -136,8 +137,8 @@ func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 		switch {
 		case err != nil, s.HidesMap:
 			return err
-		case !s.Clustered, s.NodeID != "" && strings.Trim(e.ID, "0") != "" && s.NodeID != e.ID:
-			return errImpostor
+		case !s.Clustered, s.NodeID != "" && info.IsID(e.ID) && s.NodeID != e.ID:
+			return errWrongServer
 		}
 		var ids []string
 		for _, r := range s.Map.Ranges {

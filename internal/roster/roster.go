@@ -11,7 +11,7 @@ import (
 // A Roster is what the servers behind a node have said of themselves and of each other. It holds
 // observations only: package admin judges them.
 type Roster struct {
-	Overseer Overseer
+	Failover FailoverKind
 	Entries  []Entry // Sentinels first, and each master before its replicas
 	// Witnesses is how many there are, including those without an entry.
 	Witnesses int
@@ -31,12 +31,12 @@ type Roster struct {
 	Hidden error
 }
 
-// Overseer says who would replace a master.
-type Overseer uint8
+// FailoverKind says who would replace a master.
+type FailoverKind uint8
 
-// The overseers.
+// The kinds of failover.
 const (
-	Unseen Overseer = iota // nobody, or something that clients cannot see
+	Unseen FailoverKind = iota // nobody, or something that clients cannot see
 	BySentinels
 	ByCluster
 )

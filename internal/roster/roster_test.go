@@ -73,7 +73,7 @@ func TestWhichReplicasASentinelWouldPromote(t *testing.T) {
 		for word := range strings.FieldsSeq("ip 10.0.0.1 port 6379 " + fields) {
 			words = append(words, []byte(word))
 		}
-		said := statement{replicas: parseInstances([]any{words}), replicaCount: 1}
+		said := sentinelView{replicas: parseInstances([]any{words}), replicaCount: 1}
 		assert.Equal(t, candidates, said.outlook().Candidates, fields)
 	}
 }

@@ -21,8 +21,8 @@ import (
 
 var errNameless = errors.New("the URL does not list it, and it does not tell who it is: allow SENTINEL MYID")
 
-// statement is what one Sentinel knows of its group.
-type statement struct {
+// sentinelView is what one Sentinel knows of its group.
+type sentinelView struct {
 	topology.Report
 	flagsMaster     bool // it takes the master for down
 	missesMaster    bool // it gets no valid reply from the master, even if it has not flagged it yet
@@ -33,7 +33,7 @@ type statement struct {
 	hidden          error // why it has not listed the replicas
 }
 
-func (s *statement) outlook() *Outlook {
+func (s *sentinelView) outlook() *Outlook {
 	o := &Outlook{Sentinels: 1 + s.Others, Usable: 1 + s.Others, Quorum: s.Quorum, Candidates: max(s.replicaCount, len(s.replicas)), Tilted: s.tilted}
 	for i := range s.peers {
 		if s.peers[i].unusable {
@@ -48,8 +48,8 @@ func (s *statement) outlook() *Outlook {
 	return o
 }
 
-// suspects reports whether the Sentinel that has made the statement cannot use a server.
-func (s *statement) suspects(e *Entry) bool {
+// suspects reports whether the Sentinel that has this view cannot use a server.
+func (s *sentinelView) suspects(e *Entry) bool {
 	if e.Role == AsMaster {
 		return s.missesMaster
 	}
@@ -71,16 +71,16 @@ type sentinelCall struct {
 	Call
 	masterName string
 
-	mu   sync.Mutex           // guards said while Sentinels are being asked
-	said map[string]statement // by endpoint
+	mu   sync.Mutex              // guards said while Sentinels are being asked
+	said map[string]sentinelView // by endpoint
 }
 
 // OfGroup asks the listed Sentinels, those that they announce, the master and its replicas, in turn.
 // openSentinel is like Open, but for a Sentinel.
 func (c Call) OfGroup(ctx context.Context, masterName string, listed []string, openSentinel func(endpoint string) *pool.Pool) Roster {
-	s := &sentinelCall{Call: c, masterName: masterName, said: make(map[string]statement)}
+	s := &sentinelCall{Call: c, masterName: masterName, said: make(map[string]sentinelView)}
 	s.Open = func(endpoint string) (*pool.Pool, error) { return openSentinel(endpoint), nil }
-	r := Roster{Overseer: BySentinels}
+	r := Roster{Failover: BySentinels}
 	s.addListed(ctx, &r, listed)
 	s.addAnnounced(ctx, &r)
 	s.noteVotes(&r)
@@ -135,7 +135,7 @@ func (s *sentinelCall) noteOutlooks(r *Roster, vote string) (suspectors func(*En
 }
 
 // addUnannounced looks in the master's INFO for the replicas that a Sentinel counts but does not list.
-func (c Call) addUnannounced(ctx context.Context, r *Roster, master *Entry, said *statement) {
+func (c Call) addUnannounced(ctx context.Context, r *Roster, master *Entry, said *sentinelView) {
 	if r.Unlocated = max(0, said.replicaCount-len(said.replicas)); r.Unlocated == 0 {
 		return
 	}
@@ -245,7 +245,7 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 		case announced && said.ID == "" && said.Process == "":
 			return errNameless
 		case announced && said.ID != "" && said.ID != e.ID:
-			return errImpostor
+			return errWrongServer
 		}
 		e.ID, e.DownAfter = cmp.Or(said.ID, e.ID), said.downAfter
 		s.mu.Lock()
@@ -256,7 +256,7 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 }
 
 // hear asks a Sentinel all that it knows. Only the commands that locking needs must be allowed.
-func hear(conn redis.Conn, name string) (said statement, err error) {
+func hear(conn redis.Conn, name string) (said sentinelView, err error) {
 	in, err := sentinels.Introduce(conn)
 	if err != nil {
 		return said, err

@@ -84,7 +84,7 @@ func parseMaster(fields info.Fields, addr []string) (topology.Report, error) {
 		return int(n)
 	}
 	claim := topology.Claim{Endpoint: EndpointOf(addr[0], addr[1]), Epoch: epoch}
-	if claim.Endpoint == EndpointOf(fields["ip"], fields["port"]) && strings.Trim(fields["runid"], "0") != "" {
+	if claim.Endpoint == EndpointOf(fields["ip"], fields["port"]) && info.IsID(fields["runid"]) {
 		claim.RunID, claim.RunIDAge = fields["runid"], time.Duration(number("info-refresh"))*time.Millisecond
 	}
 	down := strings.Contains(fields["flags"], "s_down")

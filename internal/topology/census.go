@@ -33,11 +33,11 @@ type Census struct {
 	Witnesses []string
 
 	cluster *Cluster
-	answers map[string]testimony
+	answers map[string]memberReply
 	left    members // those of ours that have answered as servers without slots
 }
 
-type testimony struct {
+type memberReply struct {
 	Server
 	from    string
 	members members
@@ -74,7 +74,7 @@ func (c *Cluster) Census(now time.Duration, troubled Troubled) *Census {
 	}
 	others := append(fit, unfit...)
 	witnesses := slices.Concat(c.voters(), others[:min(len(others), censusMembers)])
-	return &Census{Witnesses: witnesses, cluster: c, answers: map[string]testimony{}, left: members{}}
+	return &Census{Witnesses: witnesses, cluster: c, answers: map[string]memberReply{}, left: members{}}
 }
 
 func (c *Cluster) voters() []string { return c.listed[:min(len(c.listed), maxWitnesses)] }
@@ -96,7 +96,7 @@ func (s *Census) Add(endpoint string, server Server) {
 	}
 	// With several addresses, independent servers that stood in for each other would each grant the lock.
 	if server.hasMap() || !server.Clustered && !server.HidesMap && c.listsOnly(endpoint) {
-		s.answers[endpoint] = testimony{server, endpoint, membersOf(server.Map)}
+		s.answers[endpoint] = memberReply{server, endpoint, membersOf(server.Map)}
 	}
 }
 
@@ -125,31 +125,31 @@ func (s *Census) Conclude(progress Progress, troubled Troubled) bool {
 }
 
 // supporters returns the listed addresses that lead to the cluster of t.
-func (s *Census) supporters(t testimony) []string {
+func (s *Census) supporters(t memberReply) []string {
 	return slices.DeleteFunc(slices.Clone(s.cluster.voters()), func(endpoint string) bool {
 		other, answered := s.answers[endpoint]
 		return !answered || endpoint != t.from && !t.members.mostlyIn(other.members)
 	})
 }
 
-func (s *Census) byName(t testimony) bool {
+func (s *Census) byName(t memberReply) bool {
 	return slices.ContainsFunc(s.supporters(t), func(endpoint string) bool {
 		return isName(hostOf(endpoint)) && !isLoopback(hostOf(endpoint))
 	})
 }
 
 // inOrder returns the answers in an order that does not depend on their arrival, listed ones first.
-func (s *Census) inOrder() (all []testimony) {
+func (s *Census) inOrder() (all []memberReply) {
 	for _, t := range s.answers {
 		all = append(all, t)
 	}
-	rank := func(t testimony) uint { return uint(slices.Index(s.cluster.listed, t.from)) } // -1 sorts last
-	slices.SortFunc(all, func(a, b testimony) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.from, b.from)) })
+	rank := func(t memberReply) uint { return uint(slices.Index(s.cluster.listed, t.from)) } // -1 sorts last
+	slices.SortFunc(all, func(a, b memberReply) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.from, b.from)) })
 	return all
 }
 
 // elect returns the cluster to which most listed addresses lead. After a tie it has no votes.
-func (s *Census) elect() (best testimony, votes int) {
+func (s *Census) elect() (best memberReply, votes int) {
 	tied := false
 	for _, t := range s.inOrder() {
 		switch n := len(s.supporters(t)); {
@@ -160,14 +160,14 @@ func (s *Census) elect() (best testimony, votes int) {
 		}
 	}
 	if tied {
-		return testimony{}, 0
+		return memberReply{}, 0
 	}
 	return best, votes
 }
 
 // heir returns the map that continues ours best. One that has less than half of the members that
 // have not been reset needs a listed address, or it may be that of a server which has left.
-func (s *Census) heir(troubled Troubled) (best testimony, ok bool) {
+func (s *Census) heir(troubled Troubled) (best memberReply, ok bool) {
 	type merit struct{ ours, healthy, shared int }
 	var most merit
 	known := s.cluster.members

@@ -3,9 +3,9 @@ package topology
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
@@ -33,7 +33,7 @@ type Cluster struct {
 	members    members   // of current
 	origin     string    // the address at which the cluster was found
 	sole       string    // the only master that was ever seen, for which the first listed address stands in
-	informant  string    // who has given the latest map
+	source     string    // who has given the latest map
 	redirects  []string  // where members have sent us, while there is no map
 
 	lastVoters []string // the endpoints of the majority in the latest [Election] that had one
@@ -55,7 +55,7 @@ func membersOf(m slots.Map) members {
 	all := members{}
 	for _, r := range m.Ranges {
 		for _, member := range r.Members {
-			if strings.Trim(member.ID, "0") == "" { // Some services show no ids.
+			if !info.IsID(member.ID) {
 				all[member.Endpoint] = true
 			} else {
 				all[member.ID] = true
@@ -195,20 +195,20 @@ func (c *Cluster) update(from string, m slots.Map, troubled Troubled) {
 	if slices.ContainsFunc(m.Ranges, otherMaster) || from != c.listed[0] && troubled(c.listed[0]) {
 		c.sole = ""
 	}
-	c.current, c.members, c.informant = m, membersOf(m), from
+	c.current, c.members, c.source = m, membersOf(m), from
 }
 
 // Contact returns a server that is not in trouble, if there is one. It will redirect to the owner of a slot.
 func (c *Cluster) Contact(troubled Troubled) string { return c.firstFit(c.masters(), troubled) }
 
-// Informant returns the server to ask for the map next.
-func (c *Cluster) Informant(troubled Troubled) string {
+// Source returns the server to ask for the map next.
+func (c *Cluster) Source(troubled Troubled) string {
 	c.turn++
 	return c.firstFit(rotated(c.masters(), c.turn), troubled)
 }
 
 func (c *Cluster) firstFit(masters []string, troubled Troubled) string {
-	for _, endpoint := range slices.Concat(masters, []string{c.informant, c.listed[0]}, c.redirects, c.announced(), c.listed) {
+	for _, endpoint := range slices.Concat(masters, []string{c.source, c.listed[0]}, c.redirects, c.announced(), c.listed) {
 		if endpoint != "" && !troubled(endpoint) {
 			return endpoint
 		}

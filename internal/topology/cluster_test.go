@@ -167,8 +167,8 @@ func TestACensusIsDueForTroubleAndForNames(t *testing.T) {
 func TestTheMastersAreAskedInTurnAndThenTheOthers(t *testing.T) {
 	c := knowing("ad b c", at("a"))
 	fails := troubled(at("a"))
-	assert.Subset(t, []string{c.Informant(fails), c.Informant(fails), c.Informant(fails)}, []string{at("b"), at("c")})
-	assert.Equal(t, at("d"), c.Informant(troubled(at("a"), at("b"), at("c"))))
+	assert.Subset(t, []string{c.Source(fails), c.Source(fails), c.Source(fails)}, []string{at("b"), at("c")})
+	assert.Equal(t, at("d"), c.Source(troubled(at("a"), at("b"), at("c"))))
 }
 
 func TestOneShardStaysOnItsListedAddressAsLongAsItsMaster(t *testing.T) {

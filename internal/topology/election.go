@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/redquorum/go-redlock/internal/info"
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
@@ -116,7 +116,7 @@ func (e *Election) Add(endpoint string, r slots.Roster) {
 		known[entry.ID] = true
 	}
 	switch {
-	case strings.Trim(r.Self, "0") == "":
+	case !info.IsID(r.Self):
 		e.hopeless = fmt.Errorf("%w: %s shows no node id", ErrUncountable, endpoint)
 		return
 	case e.cluster.known() && !e.cluster.members.mostlyIn(known):

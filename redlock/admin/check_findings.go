@@ -196,7 +196,7 @@ func (n *server) isSentinel() bool {
 
 // mayFailOver includes a master whose replica is away: Sentinels or a cluster will promote it later.
 func (n *server) mayFailOver() bool {
-	return n.replicated() || n.clustered() || n.crew.Overseer != roster.Unseen || n.info["role"] == "slave" || n.isSentinel()
+	return n.replicated() || n.clustered() || n.crew.Failover != roster.Unseen || n.info["role"] == "slave" || n.isSentinel()
 }
 
 func (n *server) isReplica() bool { return cmp.Or(n.info["role"], "master") != "master" }

@@ -67,14 +67,14 @@ func (c *crew) stateOfSilent(e *roster.Entry) MemberState {
 	case e.Flagged:
 		return MemberDown
 	// Services keep their replicas on private networks, and clients never need those addresses.
-	case c.Overseer == roster.Unseen, e.Unannounced, errors.Is(e.Err, roster.ErrNotAsked), refusal.Of(e.Err) != refusal.None:
+	case c.Failover == roster.Unseen, e.Unannounced, errors.Is(e.Err, roster.ErrNotAsked), refusal.Of(e.Err) != refusal.None:
 		return MemberUnknown
 	}
 	return MemberUnreachable
 }
 
 func (c *crew) isWitness(e *roster.Entry) bool {
-	return e.Role == roster.AsSentinel || c.Overseer == roster.ByCluster
+	return e.Role == roster.AsSentinel || c.Failover == roster.ByCluster
 }
 
 // masterOf returns nil if the roster lacks the master of a replica.
@@ -96,7 +96,7 @@ func (c *crew) replicates(replica *roster.Entry) bool {
 // lacksReplica reports whether an entry is a master that should have a successor, and is known to
 // have none.
 func (c *crew) lacksReplica(master *roster.Entry) bool {
-	if c.Overseer == roster.Unseen || master.Role != roster.AsMaster || !master.Carries {
+	if c.Failover == roster.Unseen || master.Role != roster.AsMaster || !master.Carries {
 		return false
 	}
 	if master.Info["connected_slaves"] == "0" || c.noSentinel(hasCandidate) {
@@ -146,7 +146,7 @@ func (c *crew) possibleLeaders() (leaders []*roster.Entry) {
 // Any one of them can lead a failover, so a Sentinel that has not told its outlook may have it.
 func (c *crew) noSentinel(able func(*roster.Outlook) bool) bool {
 	mayBeAble := func(e *roster.Entry) bool { return e.Outlook == nil || able(e.Outlook) }
-	return c.Overseer == roster.BySentinels && c.Omitted == 0 && !slices.ContainsFunc(c.possibleLeaders(), mayBeAble)
+	return c.Failover == roster.BySentinels && c.Omitted == 0 && !slices.ContainsFunc(c.possibleLeaders(), mayBeAble)
 }
 
 func (c *crew) suspectedByAll(e *roster.Entry) bool {
@@ -155,7 +155,7 @@ func (c *crew) suspectedByAll(e *roster.Entry) bool {
 
 // barred reports whether a replica's settings exclude it from automatic failover.
 func (c *crew) barred(replica *roster.Entry) bool {
-	return replica.NoFailover || c.Overseer == roster.BySentinels && replica.Info["slave_priority"] == "0"
+	return replica.NoFailover || c.Failover == roster.BySentinels && replica.Info["slave_priority"] == "0"
 }
 
 // isSuccessor reports whether an entry is a replica that may be promoted to hold locks.
@@ -213,12 +213,12 @@ func (c *crew) lacksVoters() bool {
 // uncountable reports whether this is a cluster whose members the failover guard cannot ask.
 func (c *crew) uncountable() bool {
 	undialled := func(e roster.Entry) bool { return errors.Is(e.Err, roster.ErrNotAsked) }
-	return c.Overseer == roster.ByCluster && (c.Witnesses > topology.MaxVoters || slices.ContainsFunc(c.Entries, undialled))
+	return c.Failover == roster.ByCluster && (c.Witnesses > topology.MaxVoters || slices.ContainsFunc(c.Entries, undialled))
 }
 
 // fragile reports whether the loss of one more server is known to stop the node.
 func (c *crew) fragile() bool {
-	if c.Overseer == roster.Unseen || len(c.Entries) == 0 {
+	if c.Failover == roster.Unseen || len(c.Entries) == 0 {
 		return false
 	}
 	if c.lacksVoters() || c.noSentinel(func(o *roster.Outlook) bool { return canLead(o) && hasCandidate(o) && !c.blockedByTilt(o) }) {
@@ -234,7 +234,7 @@ func (c *crew) fragile() bool {
 			alive--
 		}
 	}
-	return c.guarded && c.possibleVotes() <= majority || c.Overseer == roster.BySentinels && alive < max(majority, c.Quorum)
+	return c.guarded && c.possibleVotes() <= majority || c.Failover == roster.BySentinels && alive < max(majority, c.Quorum)
 }
 
 func masters(endpoints []string) string {

@@ -41,7 +41,7 @@ func (c *crew) describe(matches func(*roster.Entry, MemberState) bool) (sentence
 // orWait extends the fix for a fault that a healthy Sentinel group also shows briefly. Sentinels learn
 // of replicas, and demote an old master, by an INFO that they send only every 10 seconds.
 func (c *crew) orWait(fix string) string {
-	if c.Overseer != roster.BySentinels {
+	if c.Failover != roster.BySentinels {
 		return fix
 	}
 	return fix + "; if the group has just started or failed over, check again first, because this can pass by itself within a few seconds"
@@ -63,7 +63,7 @@ func (c *crew) witnessFinding() Finding {
 			"in its configuration, because the group counts every old id as a Sentinel that is down"
 	}
 	witnesses := "Sentinels"
-	if c.Overseer == roster.ByCluster {
+	if c.Failover == roster.ByCluster {
 		witnesses = "members"
 		f.Fix = "start each member, and let clients reach it and log in at its announced address or one in the URL; after removing one for good, run CLUSTER FORGET on the others"
 	}
@@ -242,7 +242,7 @@ func (c *crew) delayFinding() Finding {
 		wait = max(wait, c.Entries[i].DownAfter)
 	}
 	witnesses, setting := "Sentinels wait", "down-after-milliseconds on each Sentinel"
-	if c.Overseer == roster.ByCluster { // The timeout counts from a ping, which can come half a timeout after the failure.
+	if c.Failover == roster.ByCluster { // The timeout counts from a ping, which can come half a timeout after the failure.
 		witnesses, setting, wait = "members wait up to", "cluster-node-timeout on each member", wait*3/2
 	}
 	f := Finding{

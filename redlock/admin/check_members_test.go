@@ -21,9 +21,9 @@ import (
 const master, replica, witness = 0, 1, 2
 
 // healthy returns a master and its replica. Three Sentinels or three more masters watch them.
-func healthy(overseer roster.Overseer) roster.Roster {
+func healthy(overseer roster.FailoverKind) roster.Roster {
 	clock := roster.Reading{Offset: time.Hour, Margin: time.Millisecond}
-	r := roster.Roster{Overseer: overseer, Entries: []roster.Entry{
+	r := roster.Roster{Failover: overseer, Entries: []roster.Entry{
 		{Endpoint: "m", Carries: true, Clock: clock, Info: info.Fields{"role": "master", "connected_slaves": "1", "master_replid": "x"}},
 		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: roster.AsReplica},
 	}}
@@ -88,7 +88,7 @@ func TestWhatARosterMeans(t *testing.T) {
 	dead, fine := silent(io.EOF, true), func(*roster.Roster, *roster.Entry) {}
 	const sentinels, cluster, plain = roster.BySentinels, roster.ByCluster, roster.Unseen
 	for name, test := range map[string]struct {
-		overseer roster.Overseer
+		overseer roster.FailoverKind
 		guarded  bool
 		entry    int
 		change   change
@@ -165,7 +165,7 @@ func TestWhatARosterMeans(t *testing.T) {
 func TestWaitingIsAdvisedForWhatASettlingGroupShows(t *testing.T) {
 	detach := func(r *roster.Roster) { r.Entries[replica].Info = info.Fields{"role": "master"} }
 	for name, test := range map[string]struct {
-		overseer roster.Overseer
+		overseer roster.FailoverKind
 		change   func(*roster.Roster)
 		advised  bool
 	}{

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -173,7 +172,7 @@ func compare(nodes []*server) {
 			clocks = append(clocks, n.clock.Offset)
 		}
 		for j, other := range nodes {
-			if id := n.info["run_id"]; n.node != other.node && strings.Trim(id, "0") != "" && id == other.info["run_id"] {
+			if id := n.info["run_id"]; n.node != other.node && info.IsID(id) && id == other.info["run_id"] {
 				n.duplicates = append(n.duplicates, other.node.Name())
 				n.repeated = n.repeated || j < i
 			}
