@@ -77,7 +77,7 @@ const (
 )
 
 const (
-	aboutDo = `The first rows are the README's program: it calls Do with an empty function, under the failover guard. *Pair* is TryAcquire
+	aboutDo = `These rows call Do with an empty function, in the README's three setups. *Pair* is TryAcquire
 and Release without a guard. The peers do less. None of them keeps a lock that a server has forgotten from getting a second holder,
 and only rueidislock renews its locks and cancels the work when one is lost.`
 	aboutOneNode = `The *floor* sends our scripts without the library, reuses its names, and wakes no waiters. One loop writes the

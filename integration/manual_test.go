@@ -29,7 +29,7 @@ func TestTheFirstPagesWorkInOneShellOnOneNewServer(t *testing.T) {
 	}
 
 	out := r.runShell()
-	assert.Regexp(t, `(?s)failover guard.*holding the lock.*ran backup.sh.*charged.*failover guard.*sending invoices.*transfer.*search\b`+
+	assert.Regexp(t, `(?s)holding the lock.*ran backup.sh.*charged.*failover guard.*sending invoices.*transfer.*search\b`+
 		`.*ran deploy.sh.*ran deploy-both.sh.*ran migrate --fencing-token \d.*ran search.sh.*ran rebuild.sh.*ran export.sh.*ran nightly`, out)
 	require.NotEmpty(t, r.samples)
 	for file, sample := range r.samples {
@@ -73,7 +73,7 @@ func (r *reader) read(page string) {
 		switch {
 		case language == "sql", language == "yaml": // These are for other programs.
 		case begins("go get "), begins("make "): // CI runs these.
-		case begins("\tlocker, err :="), begins("func Test"): // These need other nodes, and repocheck covers them.
+		case strings.Contains(code, "redis3:6379"), begins("func Test"): // These need other nodes, and repocheck covers them.
 		case begins("package main"):
 			if r.first == "" {
 				r.first = code
@@ -110,8 +110,8 @@ func (r *reader) addProgram(code string) {
 func (r *reader) addFragment(code string) {
 	head, _, found := strings.Cut(r.first, "\treturn locker.Do(")
 	require.True(r.t, found)
-	r.addProgram(strings.Replace(head, "import (", `import ("errors"; "fmt"`, 1) + "{\n" + code + `return err }}
-		var _ = errors.Is
+	r.addProgram(strings.Replace(head, "import (", `import ("errors"; "fmt"; "time"`, 1) + "{\n" + code + `return err }}
+		var _, _, _ = errors.Is, time.Second, log.Print
 		var charge, transfer, search = work("charge"), work("transfer"), work("search")
 		func work(name string) func(context.Context, *redlock.Lock) error {
 			return func(context.Context, *redlock.Lock) error { fmt.Println(name); return nil }

@@ -1,9 +1,7 @@
 // Package redlock has distributed locks on Redis. It runs on one Redis, behind Sentinels, on a
 // Redis Cluster, or on a majority of independent servers, which is the Redlock algorithm.
 //
-//	locker, err := redlock.New([]string{"localhost:6379"},
-//		redlock.WithFailoverGuard(10*time.Second), // The longest TTL of any client. The default TTL is 10 s.
-//		redlock.WithKeyPrefix("lock:"), redlock.WithLogger(slog.Default()))
+//	locker, err := redlock.New([]string{"localhost:6379"}, redlock.WithKeyPrefix("lock:"))
 //	...
 //	defer locker.Close()
 //	return locker.Do(ctx, "account:42", func(ctx context.Context, _ *redlock.Lock) error {
@@ -11,11 +9,10 @@
 //		return nil
 //	})
 //
-// Redis can forget a lock in a restart or failover, and by default that lock can get a second
-// holder. [WithFailoverGuard] prevents this by pausing new locks, here for 14 seconds, after each
-// such event and at the first use of a server. With three independent servers and
-// [WithRestartGuard], locks survive the loss of one without a pause. The manual has a [guide], and
-// compares the [setups].
+// That program does not survive a restart or failover of Redis, which can forget the lock and grant
+// it to a second holder. For production, add [WithFailoverGuard], which pauses new locks after each
+// such event. Or use three independent servers with [WithRestartGuard], and lose one without a pause.
+// The manual has a [guide], and compares the [setups].
 //
 // [Locker.Do] is the recommended way. It waits for the lock, renews it while the function runs,
 // cancels the function's context if the lock is lost, and always releases the lock. All callers run

@@ -197,16 +197,20 @@ func WithNodeTimeout(d time.Duration) Option {
 // they have [WithWaitForGuard].
 //
 // It misses FLUSHALL, a failover before this process connected, and a failover and back. Behind a proxy
-// that keeps the connection, it can miss a restart; docs/setup.md says when. [WithFailoverGuard]
+// that keeps the connection, it can miss a restart; docs/guarantees.md says when. [WithFailoverGuard]
 // covers all of these.
 func WithRestartGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.RestartGuard = maxTTL })
 }
 
 // WithFailoverGuard keeps one holder at a time on a Redis that can forget locks: in a failover, a
-// restart or FLUSHALL. All clients must use it. maxTTL is as for [WithRestartGuard], which it makes
-// unnecessary. Default 0: off. If the address can lead to the old master for more than two seconds after
-// a failover, as a cached DNS name can, add that time, and use TTLs of at least twice that time.
+// restart or FLUSHALL. All clients must use it, and then need no [WithRestartGuard].
+//
+// maxTTL is the longest TTL or minimum hold that any client uses; for [Locker.DoOnce], the window plus
+// the wait. A call that exceeds it is refused with ErrConfig, so a guard below 10 s also needs [WithTTL].
+// Default 0: off. Otherwise it must be from 1 ms to 366 days. If the address can lead to the old
+// master for more than two seconds after a failover, as a cached DNS name can, add that time, and use
+// TTLs of at least twice that time.
 //
 // After each such event, and at the first use of a server, no new lock is granted for
 // maxTTL plus 4 s, from when a client first notices. Locks that the new master has go on being
@@ -214,7 +218,8 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // ErrNoQuorum with [QuorumError.Pause]. [Locker.DoOnce] waits the pause out.
 //
 // While it uses locks, a Locker opens a connection about once a second to verify where the address leads.
-// So the TTL should be at least four times as long as connecting takes. While no connection can be
+// If that is slow, an acquisition can need two connections, and a single attempt waits only as long as
+// [WithNodeTimeout] says, which must cover connecting in a new Locker. While no connection can be
 // made, as in a DNS outage or with an expired password, nothing is granted or renewed.
 // The key of a crashed holder lasts about four seconds longer than its TTL.
 // The guard keeps the key "redlock:guard:" plus the key prefix, and with Sentinels or a cluster a second
@@ -233,9 +238,8 @@ func WithFailoverGuard(maxTTL time.Duration) Option {
 // beyond [WithMaxWait], which then starts again, and beyond [WithOutageTolerance]. The context still
 // ends the wait. Default off, and on in [Locker.DoOnce].
 //
-// A scheduled job needs it: its wait must be shorter than [WithMinHold], and the pause is always longer.
-// So that the job does not run twice, a caller does not wait again if it has found the lock taken, or
-// could not see the nodes for so long that it may have missed a run.
+// With [WithMinHold], a holder may have done the work during the pause. So a caller does not wait again
+// if it has found the lock taken, or could not see the nodes for so long that it may have missed that.
 func WithWaitForGuard(on bool) LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.WaitForGuard = on })
 }

@@ -52,6 +52,13 @@
 // logs the reason once to [slog.Default], and every operation returns it. Two databases of one server
 // count as one node, if INFO is allowed.
 //
+// # Changing the nodes
+//
+// [NewWithOptions] takes redlock.WithPrevious. Create the previous Locker from the old pools, with
+// redlock.NewWithPools or New of adapters/goredis. If their number is even, leave any one out: a
+// majority of the rest still shares a node with every old quorum. In errors, the nodes that only the
+// previous list has are numbered after the pools that you pass.
+//
 // # Locking
 //
 //   - A call returns as soon as its outcome is certain, so a hung node delays only Valid, and
@@ -69,6 +76,8 @@
 //     redlock.WithWaitForGuard. The error of the failover guard's pause wraps *pool.PausedError.
 //   - The drift factor is 0.16 instead of 0.01, because NTP slews clocks by more than 1 %. Until
 //     subtracts another 2 ms.
+//   - A key of another Redis type, such as a lock of Symfony, makes Lock fail with WRONGTYPE, where
+//     redsync waits for it to go.
 //   - A Mutex is safe for concurrent use, and must not be copied.
 //
 // # Extending and unlocking
@@ -79,6 +88,9 @@
 //   - With [WithSetNXOnExtend], Extend restores the keys on a minority of the nodes; without it, a
 //     lock never spreads to nodes that lack it. Extend returns *ErrTaken if the lock has expired,
 //     was never held or is gone from a majority, because others may have had it.
+//   - Under the failover guard, Extend of a mutex with [WithValue] succeeds for as long as the keys
+//     have that value, which is up to four seconds after the expiry. During a pause, it fails if
+//     they have less than that left.
 //   - Extend never shortens the TTL of the keys. Until goes by the mutex's expiry.
 //   - Unlock deletes the lock even if its context has ended. It returns true if a majority replied
 //     and nothing shows that the lock was lost before. Its *ErrTaken also matches

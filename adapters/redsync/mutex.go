@@ -46,7 +46,7 @@ type Mutex struct {
 // Name returns the name of the mutex, the key on the nodes.
 func (m *Mutex) Name() string { return m.name }
 
-// Format prints the name, whatever the verb: fmt must not read what m.mu guards.
+// Format prints only the name, whatever the verb. So printing is safe during other calls, and shows no value.
 func (m *Mutex) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "mutex %q", m.name) }
 
 // Value returns the value that the lock has on the nodes, or had last. It is

@@ -61,6 +61,15 @@
 // On a Redis Cluster, several names need a common hash tag. A hash tag also lets --permits look for
 // a free permit with one command.
 //
+// # Mistakes that get a warning
+//
+// Wikis and chats often turn -- into a long dash. run refuses a name such as "—once", and warns of
+// other names that look like flags. It also warns of a name or key prefix in quotes or with an
+// unexpanded variable, and of a flag that has become another's value, as in "--owner $UNSET --once 50s".
+//
+// A skip by --once is silent, except on a terminal or with -v. A skip near the end of the window gets
+// a warning, because the window may be too long.
+//
 // # Finding the program
 //
 // If PATH is not set, redlock looks for the program in /bin and /usr/bin, and leaves PATH unset.
@@ -102,9 +111,10 @@
 //
 // # Reaching the exporter
 //
-// From another machine, use "ssh -L 9379:localhost:9379 HOST". Behind a reverse proxy on the same
-// machine, nginx sets a suitable Host header by itself, and Caddy needs "header_up Host
-// {upstream_hostport}".
+// From another machine, use "ssh -L 9379:localhost:9379 HOST". On a loopback address, the Host header
+// must be localhost or an IP address, which prevents DNS rebinding. As a reverse proxy, nginx sets such
+// a header by itself, and Caddy needs "header_up Host {upstream_hostport}". The page does not quote
+// names for the shell, so paste a name from redlock list instead.
 //
 // # Listing and checking a cluster
 //

@@ -7,7 +7,7 @@
 // A history has new servers, behind Sentinels or in a cluster, with a random number of replicas. It
 // takes twelve single steps at random moments, and never waits for the servers to settle: it freezes,
 // thaws, kills or starts one, cuts or heals the network, restarts clients, or gives an operator's
-// command. One team of clients runs the README's first program. The clients of another have different
+// command. One team of clients has the README's failover guard. The clients of another have different
 // TTLs, guards and node timeouts.
 //
 // With the mutant sentinel-epoch-ignored, 4 of the first 70 seeds gave two holders, first the tenth.

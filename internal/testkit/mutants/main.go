@@ -29,7 +29,8 @@ import (
 
 // The packages whose tests are run, after those of the package that has the
 // bug.
-const fast = "./clock ./internal/token ./internal/scripts ./internal/follow ./internal/topology ./internal/testkit/sim ./pool ./redlock ./redlock/admin ./internal/node"
+const fast = "./clock ./internal/token ./internal/scripts ./internal/follow ./internal/topology ./internal/testkit/sim ./pool ./redlock ./redlock/admin ./internal/node " +
+	"./cmd/redlock ./adapters/gocron ./adapters/redsync ./adapters/goredis"
 
 // tries is how often the tests must be red without any mutant to stop the hunt.
 const tries = 3
@@ -170,8 +171,8 @@ func firstRed(ctx context.Context, dir string, packages []string) (red, text str
 // test runs the tests of a package whose names match, and returns the first that
 // fails.
 func test(ctx context.Context, dir, pkg, run string) (red, text string) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-failfast", "-vet=off", "-timeout", testTimeout.String(), "-run", run, pkg)
-	cmd.Dir = dir
+	cmd := exec.CommandContext(ctx, "go", "test", "-failfast", "-vet=off", "-timeout", testTimeout.String(), "-run", run, ".")
+	cmd.Dir = filepath.Join(dir, pkg)          // It may be a module of its own.
 	cmd.Env = append(os.Environ(), "GOGC=400") // as the Makefile does
 	out, err := cmd.CombinedOutput()
 	if err == nil {

@@ -138,7 +138,10 @@ func TestTheLinksOfReleasesStillLeadSomewhere(t *testing.T) {
 	for page, anchors := range map[string][]string{
 		"addresses.md":       {""},
 		"migrating-nodes.md": {""},
-		"operations.md":      {"setting-up-nodes", "what-check-finds", "sizing-and-scaling-out"},
+		"operations.md":      {"setting-up-nodes", "what-check-finds", "sizing-and-scaling-out", "changing-the-nodes-or-the-key-prefix"},
+		"setup.md":           {"sentinels", "setups-and-guards", "the-guard-on-a-cluster", "users-and-acls"},
+		"guarantees.md":      {"assumptions"},
+		"migrating.md":       {"from-redsync"},
 		"alerts.md": {
 			"alert-redlock-node-down", "alert-redlock-node-errors", "alert-redlock-node-unfit",
 			"alert-redlock-quorum-margin-zero", "alert-redlock-no-quorum", "alert-redlock-locks-forgotten",

@@ -15,32 +15,21 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// programIn returns the first complete program in a document.
-func programIn(t *testing.T, document string) string {
+// programsIn returns the complete programs in a document.
+func programsIn(t *testing.T, document string) (programs []string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root(t), filepath.FromSlash(document)))
 	require.NoError(t, err)
-	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(text)
-	require.NotNil(t, found, "%s has no program", document)
-	return string(found[1])
-}
-
-// programOnThreeNodes returns the README's program with the change that the README shows after it.
-func programOnThreeNodes(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root(t), "README.md"))
-	require.NoError(t, err)
-	versions := regexp.MustCompile(`\tlocker, err := .*\n.*\n`).FindAllString(string(text), -1)
-	require.Len(t, versions, 2)
-	return strings.Replace(programIn(t, "README.md"), versions[0], versions[1], 1)
+	for _, found := range regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindAllSubmatch(text, -1) {
+		programs = append(programs, string(found[1]))
+	}
+	require.NotEmpty(t, programs, "%s has no program", document)
+	return programs
 }
 
 // build builds a program with other addresses than its own, and returns the executable's path.
 func build(t *testing.T, program string, addrs []string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("the program waits out a guard's pause")
-	}
 	sources(t, "redlock", "pool", "clock", "internal")
 	list := regexp.MustCompile(`\[\]string\{"\w+:6379".*?\}`)
 	require.Regexp(t, list, program, "the program has other addresses")
@@ -56,18 +45,20 @@ func outputOf(t *testing.T, executable string) string {
 	return string(out)
 }
 
-// The test waits out the pause, because that is what the README tells a new user to expect.
-func TestTheProgramOfTheREADMETakesALockOnOneRedisAfterThePause(t *testing.T) {
+func TestTheFirstProgramOfTheREADMETakesALockWithoutAPause(t *testing.T) {
 	t.Parallel()
-	out := outputOf(t, build(t, programIn(t, "README.md"), redlocktest.Start(t, 1).Addrs()))
-	assert.Regexp(t, `(?s)failover guard.*holding the lock`, out)
+	out := outputOf(t, build(t, programsIn(t, "README.md")[0], redlocktest.Start(t, 1).Addrs()))
+	assert.Regexp(t, `^[\d/: ]+holding the lock\n$`, out)
 }
 
 // A new user has just started the servers, so the restart guard is still on.
 func TestTheProgramOfTheREADMETakesALockOnTwoOfThreeNewNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the program waits out the guard's pause")
+	}
 	t.Parallel()
 	nodes := redlocktest.Start(t, 3)
-	program := build(t, programOnThreeNodes(t), nodes.Addrs())
+	program := build(t, programsIn(t, "README.md")[1], nodes.Addrs())
 	nodes.Node(0).Stop()
 	require.NoError(t, nodes.Node(1).RestartEmpty())
 	assert.Contains(t, outputOf(t, program), "holding the lock")
@@ -82,7 +73,7 @@ func unindented(code string) string {
 // Readers copy what is in a document. So it is there word for word in a program
 // or a test that runs. A line of dots leaves something out.
 func TestTheCodeInTheDocumentsRuns(t *testing.T) {
-	running := unindented(programIn(t, "README.md") + programOnThreeNodes(t) + programIn(t, "docs/guide.md"))
+	running := unindented(strings.Join(append(programsIn(t, "README.md"), programsIn(t, "docs/guide.md")...), ""))
 	top := root(t)
 	for _, pattern := range []string{"*/*_test.go", "examples/*/main.go"} {
 		paths, err := filepath.Glob(filepath.Join(top, filepath.FromSlash(pattern)))
@@ -121,7 +112,10 @@ func TestTheCodeInTheDocumentsRuns(t *testing.T) {
 // log.Fatal and os.Exit skip deferred calls, so a program that readers copy would skip its releases
 // and Close. The test is textual because linters do not see the programs in the documents.
 func TestNoExampleEndsTheProgramPastWhatItHasDeferred(t *testing.T) {
-	programs := map[string]string{"README.md": programIn(t, "README.md"), "docs/guide.md": programIn(t, "docs/guide.md")}
+	programs := map[string]string{}
+	for _, page := range []string{"README.md", "docs/guide.md"} {
+		programs[page] = strings.Join(programsIn(t, page), "\n")
+	}
 	for _, pattern := range []string{"examples/*/*.go", "*/example*_test.go"} {
 		paths, err := filepath.Glob(filepath.Join(root(t), filepath.FromSlash(pattern)))
 		require.NoError(t, err)
