@@ -218,10 +218,11 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // ErrNoQuorum with [QuorumError.Pause]. [Locker.DoOnce] waits the pause out.
 //
 // While it uses locks, a Locker opens a connection about once a second to verify where the address leads.
-// If that is slow, an acquisition can need two connections, and a single attempt waits only as long as
-// [WithNodeTimeout] says, which must cover connecting in a new Locker. While no connection can be
-// made, as in a DNS outage or with an expired password, nothing is granted or renewed.
-// The key of a crashed holder lasts about four seconds longer than its TTL.
+// If that is slow, an acquisition can need two connections. A single attempt waits up to four node
+// timeouts for one, but in a new Locker only one. While no connection can be made, as in a DNS outage
+// or with an expired password, nothing is granted or renewed.
+//
+// The key of a crashed holder outlasts its TTL by 1.25 × (3 s + the node timeout), or 4.4 s by default.
 // The guard keeps the key "redlock:guard:" plus the key prefix, and with Sentinels or a cluster a second
 // one that begins with "redlock:called:" plus the key prefix. It does not cover eviction. Where it cannot
 // work, as without INFO in scripts or a replication id, every attempt fails with the reason.

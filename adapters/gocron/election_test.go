@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -14,6 +15,7 @@ import (
 
 	redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 	"github.com/redquorum/go-redlock/internal/compat"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -68,6 +70,17 @@ func TestAJobThatIsDueJustAfterTheLeaderHasSteppedDownRunsOnce(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		assert.Equal(t, seconds(10), s.started())
 		assert.Empty(t, s.logged())
+	})
+}
+
+// No timer fires while a machine sleeps, so nothing has told the Elector of the loss yet.
+func TestALeaderThatHasSleptPastItsLockStartsNoJob(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, s *scene) {
+		machine := harness.NewBentClock()
+		leader := s.leader(s.connect(harness.WithClock(machine)))
+		synctest.Wait()
+		machine.Sleep(time.Minute)
+		require.ErrorIs(t, leader.IsLeader(t.Context()), redlock.ErrLost)
 	})
 }
 

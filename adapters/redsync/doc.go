@@ -76,8 +76,6 @@
 //     redlock.WithWaitForGuard. The error of the failover guard's pause wraps *pool.PausedError.
 //   - The drift factor is 0.16 instead of 0.01, because NTP slews clocks by more than 1 %. Until
 //     subtracts another 2 ms.
-//   - A key of another Redis type, such as a lock of Symfony, makes Lock fail with WRONGTYPE, where
-//     redsync waits for it to go.
 //   - A Mutex is safe for concurrent use, and must not be copied.
 //
 // # Extending and unlocking

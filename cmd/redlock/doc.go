@@ -66,6 +66,8 @@
 // Wikis and chats often turn -- into a long dash. run refuses a name such as "—once", and warns of
 // other names that look like flags. It also warns of a name or key prefix in quotes or with an
 // unexpanded variable, and of a flag that has become another's value, as in "--owner $UNSET --once 50s".
+// Such a name or prefix is still used as it is. So correcting it changes the keys: do that on all
+// machines at once, or by a move.
 //
 // A skip by --once is silent, except on a terminal or with -v. A skip near the end of the window gets
 // a warning, because the window may be too long.

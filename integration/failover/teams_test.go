@@ -97,7 +97,7 @@ func openReader(site accident.Site, opts []redlock.Option) (*accident.Client, er
 	return &accident.Client{Try: try, Close: func() { _ = l.Close() }}, nil
 }
 
-// withDo returns a team that locks as the README's first program does.
+// withDo returns a team that locks with Do, as the README does.
 func withDo(opts ...redlock.Option) accident.Library {
 	return func(site accident.Site, lockTTL time.Duration) (*accident.Client, error) {
 		l, err := site.Locker(append([]redlock.Option{redlock.WithTTL(lockTTL)}, opts...)...)

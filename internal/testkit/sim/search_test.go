@@ -37,14 +37,11 @@ type search struct {
 }
 
 // newSearch returns a search for as many histories as the flags say. Without them it plays the usual
-// number, a quarter of that under the race detector, and a sixteenth under -short.
+// number if the run is broad, and otherwise a sixteenth.
 func newSearch(t *testing.T, usual int, play func(seed uint64) *record) *search {
 	t.Helper()
-	switch {
-	case testing.Short():
+	if !isBroad() {
 		usual = max(usual/16, 1)
-	case harness.Raced:
-		usual /= 4
 	}
 	return newControl(t, usual, play)
 }
@@ -56,8 +53,11 @@ func newControl(t *testing.T, limit int, play func(seed uint64) *record) *search
 	return &search{test: t.Name(), play: play, seed: seed, count: cmp.Or(*histories, limit), counts: make(counts)}
 }
 
-// isBroad reports whether a search plays enough histories to meet everything that can happen in one.
-func isBroad() bool { return *histories == 0 && !testing.Short() }
+// isBroad reports whether a search plays its usual number of histories, which meet everything that can
+// happen in one. CI asks for that although it passes -short.
+func isBroad() bool {
+	return *histories == 0 && !harness.Raced && (!testing.Short() || os.Getenv("REDLOCK_TEST_HISTORIES") == "all")
+}
 
 // run returns the first history in which something was wrong, or nil.
 func (s *search) run(t *testing.T) *record {
