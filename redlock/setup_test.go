@@ -46,11 +46,11 @@ func TestTheSettingsToCopyAreAccepted(t *testing.T) {
 func TestTheGuardForDevelopmentRefusesTheSameCallsWithoutAPause(t *testing.T) {
 	for development, pause := range map[bool]time.Duration{false: 14 * time.Second, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			guard := redlock.WithFailoverGuard(10 * time.Second)
+			guard := []redlock.Option{redlock.WithFailoverGuard(10 * time.Second)}
 			if development {
-				guard = redlock.WithRestartGuard(10 * time.Second)
+				guard = []redlock.Option{redlock.WithRestartGuard(10 * time.Second), redlock.WithWaitForGuard(true)}
 			}
-			l := coldLocker(t, newCluster(t, 1), guard)
+			l := coldLocker(t, newCluster(t, 1), guard...)
 			work := func(context.Context, *redlock.Lock) error { return nil }
 
 			began := time.Now()
