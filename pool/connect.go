@@ -143,13 +143,13 @@ func (p *Pool) connected(l *link, err error) bool {
 
 // goIdle gives a new link back if nobody has used the pool for long, and reports whether it did. Its
 // server has probably ended the last one because it limits idle connections. The pool had to connect
-// once more to tell that from a restart, which the guards should notice early. It keeps a link that
-// the next call could not replace within its timeout.
+// once more to tell that from a restart, which the guards should notice early.
+//
+// Only the failover guard gives a call time to connect, so without it the link stays.
 func (p *Pool) goIdle(l *link) bool {
 	p.mu.Lock()
 	unused := l.since-p.calledAt >= follow.LongIdle && p.waiting.len()+p.flight.len() == 0
-	quick := p.follower.ConnectTime() <= p.config.Timeout
-	idle := p.link == l && l.reopened && unused && quick && !p.follower.Quarantines()
+	idle := p.link == l && l.reopened && unused && p.config.FailoverGuard > 0 && !p.follower.Quarantines()
 	if idle {
 		p.link, p.state = nil, Idle
 		p.follower.stop()

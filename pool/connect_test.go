@@ -158,23 +158,25 @@ func TestAProcessThatLacksCPUDoesNotBlameTheNode(t *testing.T) {
 func TestAnUnusedPoolGivesItsConnectionBackWhenTheServerEndsIt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		runID          func(n int) string
-		guard, connect time.Duration
-		open           int
+		runID   func(n int) string
+		options []option
+		open    int
 	}{
-		"the same server":            {func(int) string { return "one" }, time.Second, timeout / 4, 0},
-		"connecting is slow":         {func(int) string { return "one" }, time.Second, 3 * timeout / 4, 1},
-		"a restart is noticed early": {strconv.Itoa, time.Second, 0, 1},
-		"no run id":                  {func(int) string { return "" }, 0, 0, 0},
-		"no run id, so a late connection would pause": {func(int) string { return "" }, time.Second, 0, 1},
+		"the same server":                             {func(int) string { return "one" }, []option{withFailoverGuard}, 0},
+		"a restart is noticed early":                  {strconv.Itoa, []option{withFailoverGuard}, 1},
+		"without the failover guard":                  {func(int) string { return "one" }, nil, 1},
+		"no run id":                                   {func(int) string { return "" }, []option{withFailoverGuard}, 0},
+		"no run id, so a late connection would pause": {func(int) string { return "" }, []option{withFailoverGuard, withRestartGuard(time.Second)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := serve(t, &fake{info: func(n int) string {
-					time.Sleep(time.Duration(min(n-1, 1)) * test.connect) // The first connection is quick.
+				f, _ := guardable(t, func(n int) string {
+					if test.open == 0 {
+						time.Sleep(time.Duration(n-1) * 3 * timeout / 4) // The third connection outlasts the node timeout.
+					}
 					return info(test.runID(n), 1_000_000)
-				}})
-				r := f.rig(t, withRestartGuard(test.guard))
+				})
+				r := f.rig(t, test.options...)
 				r.mustCall(t, renew())
 				time.Sleep(follow.LongIdle)
 				require.NoError(t, f.conn().Close())

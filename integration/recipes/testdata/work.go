@@ -20,7 +20,7 @@ func work(ctx context.Context, lock *redlock.Lock) error {
 	}
 	defer conn.Close()
 	start := time.Now()
-	w := witness.Client{Conn: conn, Name: fmt.Sprint(os.Getpid(), ".", start.UnixNano())}
+	w := witness.Client{Conn: conn, Name: fmt.Sprintf("%d.%p", os.Getpid(), lock)}
 	defer w.Leave(lock)
 	for ctx.Err() == nil && time.Since(start) < 500*time.Millisecond && w.Enter(lock) == nil {
 		time.Sleep(5 * time.Millisecond)
