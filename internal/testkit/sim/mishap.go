@@ -1,13 +1,17 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+)
 
 // A Mishap is what goes wrong with one script call. At most one field is set; the zero value lets
 // the call pass.
 type Mishap struct {
 	CutBefore bool          // the connection is reset, and the call is not executed
 	CutAfter  bool          // the call is executed, and the connection is reset before the reply
-	Reply     Failure       // the call is executed, and a proxy replies with this error
+	Reply     redis.Error   // the call is executed, and a proxy replies with this error
 	Delay     time.Duration // the call waits so long, even if the client disconnects meanwhile
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
@@ -60,7 +62,7 @@ type aimedFault struct {
 	kind, step string
 	nth        int
 	length     time.Duration
-	reply      sim.Failure // of a proxy
+	reply      redis.Error // of a proxy
 	targets    map[int]*faultTarget
 	struck     bool
 }
@@ -115,7 +117,7 @@ func (h *schedule) aim(p *replica, kind, step string, nth int, length time.Durat
 	r := h.random
 	f := &aimedFault{
 		kind: kind, step: step, nth: nth, length: length, targets: make(map[int]*faultTarget),
-		reply: pick(r, []sim.Failure{"ERR unknown", "ERR Connection reset by peer"}),
+		reply: pick(r, []redis.Error{"ERR unknown", "ERR Connection reset by peer"}),
 	}
 	nodes := r.Perm(h.cluster.Len())
 	for _, node := range nodes[:pick(r, []int{len(nodes), 1 + r.IntN(len(nodes))})] {
