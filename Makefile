@@ -73,7 +73,7 @@ $(UNIT_MODULES:%=test/%): test/%:
 	@cd $* && $(TEST) -short ./...
 
 .PHONY: test-servers
-test-servers: check-go race-note ## test on real servers too, and with the race detector, in about a quarter of an hour
+test-servers: check-go race-note ## test on real servers too, and with the race detector, in about twenty minutes
 	@$(call each_module,test $(RACE),$(TEST) $(RACE) ./...,$(UNIT_MODULES))
 	@$(MAKE) --no-print-directory test-integration
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // Reply is the reply to one command of [Pool.Ask].
@@ -52,8 +54,8 @@ func (p *Pool) ask(ctx context.Context, commands []string) ([]Reply, error) {
 		r.Value, r.Err = l.conn.DoWithTimeout(p.config.Timeout, name, redis.Args{}.AddFlat(strings.Fields(args))...)
 		r.Received = p.config.Clock.Elapsed()
 		switch err := normalise(r.Err); {
-		case err == nil, isReply(r.Err):
-		case errors.Is(err, ErrTimeout), !isReply(replies[0].Err):
+		case err == nil, refusal.IsReply(r.Err):
+		case errors.Is(err, ErrTimeout), !refusal.IsReply(replies[0].Err):
 			return nil, p.withEndpoint(l.endpoint, err)
 		default:
 			return nil, replies[0].Err // the node has said why it closes the connection

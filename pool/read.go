@@ -24,7 +24,7 @@ func (p *Pool) read(l *link) {
 // readReply reads and delivers one reply. It returns false when the link has ended.
 func (p *Pool) readReply(l *link) bool {
 	reply, err := l.conn.ReceiveWithTimeout(0)
-	if err != nil && !isReply(err) {
+	if err != nil && !refusal.IsReply(err) {
 		p.broken(l, err)
 		return false
 	}

@@ -246,7 +246,7 @@ func (p *Pool) compare(ctx context.Context, l *link) (*link, follow.Finding, err
 // while the policy makes up its mind, since connecting once more may take too long for a held lock.
 func (p *Pool) testSilence(l *link) {
 	next, err := p.openAnswering(l)
-	if isReply(err) {
+	if refusal.IsReply(err) {
 		err = nil
 	}
 	if earlier := l.relief.Swap(next); earlier != nil {
@@ -278,7 +278,7 @@ func (p *Pool) openAnswering(l *link) (*link, error) {
 	defer done()
 	stop := context.AfterFunc(asking, next.cut)
 	_, err = next.do("EVAL", emptyScript(key)...) // CLIENT PAUSE WRITE delays EVAL, but not PING
-	if !stop() || err != nil && !isReply(err) {
+	if !stop() || err != nil && !refusal.IsReply(err) {
 		next.cut()
 		return nil, ErrTimeout
 	}

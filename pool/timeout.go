@@ -8,6 +8,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -238,7 +239,7 @@ func (p *Pool) heldBackLocked(c *Call) error {
 		return p.unlessStarved(p.dialer.connectTimeout())
 	case permit != follow.Unproven && !p.link.blocked: // or its proof has only just come
 		return ErrOverloaded
-	case f.Failure() != nil && (isReply(f.Failure()) || !p.starved()):
+	case f.Failure() != nil && (refusal.IsReply(f.Failure()) || !p.starved()):
 		return unverified(f.Failure())
 	case p.elects(p.link):
 		return unverified(p.unlessStarved(errElectionTimeout))

@@ -133,8 +133,8 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --min-hold 1h job -- " + unfit, 127, "no such file"},    // another machine can try
 		{"run --try taken -- ./no-such-command", 127, "no such file"}, // which need not wait
 		{"run --try taken -- true", 193, `redlock: "taken" is held by `},
-		{"run --wait 2s taken -- true", 193, `(waited 2s`},
-		{"run --wait 2s job taken -- true", 193, `"taken"`},
+		{"run --wait 5s taken -- true", 193, `(waited 5s`},
+		{"run --wait 5s job taken -- true", 193, `"taken"`},
 		{"run --try -E 75 taken -- true", 75, "is held by"},
 		{"run --try --conflict-exit-code 0 taken -- true", 0, ""},
 		{"run -- true", 196, "run: no name to lock"},

@@ -155,11 +155,6 @@ func play(t *testing.T, c *nodes.Cluster, m mix, strike func(n *nodes.Node), opt
 	return r
 }
 
-// long skips a test in a quick run.
-func long(t *testing.T) {
-	t.Helper()
-}
-
 // sleepy is for how long a node is down or hangs: mostly shorter than a TTL, sometimes longer.
 func sleepy() time.Duration { return rand.N(ttl + ttl/3) }
 
@@ -185,7 +180,6 @@ func forget(n *nodes.Node) {
 }
 
 func TestNodesThatDieAndHangLetNobodyHoldALockTwice(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := nodes.Start(t, 5, nodes.WithAOF())
 	c.Require(nodes.Killing, nodes.Stopping, nodes.Pausing)
@@ -193,7 +187,6 @@ func TestNodesThatDieAndHangLetNobodyHoldALockTwice(t *testing.T) {
 }
 
 func TestNodesThatForgetLetNobodyHoldALockTwiceUnderTheGuard(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := nodes.Start(t, 5)
 	c.Require(nodes.Forgetting, nodes.Pausing)
@@ -201,7 +194,6 @@ func TestNodesThatForgetLetNobodyHoldALockTwiceUnderTheGuard(t *testing.T) {
 }
 
 func TestReadersOverlapAndAWriterOverlapsNobodyWhileNodesFail(t *testing.T) {
-	long(t)
 	t.Parallel()
 	t.Run("nodes die and hang", func(t *testing.T) {
 		t.Parallel()
@@ -219,7 +211,6 @@ func TestReadersOverlapAndAWriterOverlapsNobodyWhileNodesFail(t *testing.T) {
 
 // A control. These clients leave out the NX, and so the judge must find them out; or it finds nothing.
 func TestClientsThatSetWithoutNXAreFoundOut(t *testing.T) {
-	long(t)
 	c := nodes.Start(t, 5)
 	r := history.New()
 	var wg sync.WaitGroup

@@ -38,7 +38,7 @@ func ReadMap(reply any, err error, endpoint string) (topology.Server, error) {
 // AskNodeID returns the id of a cluster member. It is empty if the server refuses to tell.
 func AskNodeID(do DoFunc) (string, error) {
 	reply, err := do("CLUSTER", "MYID")
-	if err != nil && refusal.Of(err) == refusal.None {
+	if err != nil && !refusal.IsReply(err) {
 		return "", err
 	}
 	id, _ := redis.String(reply, nil)

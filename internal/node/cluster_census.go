@@ -78,7 +78,7 @@ func (n *direct) hasLeft(m *member, r pool.Result) bool {
 }
 
 // census takes a census if one is needed, also after waiting for that of another caller. needed is
-// called with the mutex held. With a first memberReply, a connection is waiting for the result.
+// called with the mutex held. If first is not nil, its connection is waiting for the result.
 func (n *direct) census(ctx context.Context, needed func(now time.Duration) bool, first *memberReply) {
 	n.mu.Lock()
 	wanted := needed(n.clock.Elapsed())

@@ -17,7 +17,7 @@ import (
 // map says. The map may be that of a member which has not heard of a failover.
 const electedFor = 2 * follow.ProofLasts
 
-// elections is what the failover guard needs on a cluster. cluster.mu guards it.
+// elections is what the failover guard needs on a cluster. direct.mu guards it.
 type elections struct {
 	slot   int               // of all locks
 	voters map[string]*voter // by endpoint
@@ -109,7 +109,7 @@ func (n *direct) holdElection(ctx context.Context) (topology.Owner, error) {
 	return owner, err
 }
 
-// askLocked has the rosterReply of the server at an endpoint sent, unless it is unwanted by then.
+// askLocked asks the server at an endpoint, and sends its answer to replies unless it is unwanted by then.
 func (n *direct) askLocked(endpoint string, replies chan<- rosterReply, unwanted <-chan struct{}) *witness[rosterReply] {
 	v := n.elections.voters[endpoint]
 	if v == nil {

@@ -14,7 +14,7 @@ import (
 // server's node id, so a vote is never credited to the wrong member.
 type voter struct {
 	*witness[rosterReply]
-	askedAt time.Duration // guarded by cluster.mu
+	askedAt time.Duration // guarded by direct.mu
 }
 
 // rosterReply is the answer of the server at an endpoint.

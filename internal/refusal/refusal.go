@@ -194,7 +194,7 @@ func (k Kind) DoubtsMaster() bool {
 func (k Kind) SlotIsMoving() bool { return k == Ask || k == TryAgain || k == Interrupted }
 
 // IsReply reports whether a server has replied with the error, so that the connection still works.
-func IsReply(err error) bool { return Of(err) != None }
+func IsReply(err error) bool { return err != nil && errors.As(err, new(redis.Error)) }
 
 // Transient marks err as likely to pass, whatever has caused it. Its text and its kind stay the same.
 func Transient(err error) error { return transientError{err} }

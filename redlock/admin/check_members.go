@@ -67,7 +67,7 @@ func (c *crew) stateOfSilent(e *roster.Entry) MemberState {
 	case e.Flagged:
 		return MemberDown
 	// Services keep their replicas on private networks, and clients never need those addresses.
-	case c.Failover == roster.Unseen, e.Unannounced, errors.Is(e.Err, roster.ErrNotAsked), refusal.Of(e.Err) != refusal.None:
+	case c.Failover == roster.Unseen, e.Unannounced, errors.Is(e.Err, roster.ErrNotAsked), refusal.IsReply(e.Err):
 		return MemberUnknown
 	}
 	return MemberUnreachable
