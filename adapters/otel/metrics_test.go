@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -109,6 +110,7 @@ func TestANameThatPrometheusSharesHasTheSameDescription(t *testing.T) {
 		for _, e := range []redlock.Event{redlock.Lost{}, redlock.CleanedUp{}, redlock.NodesDiffer{}} {
 			s.observer.Observe(t.Context(), e)
 		}
+		synctest.Wait() // The node's gauges appear with its first event, which another goroutine delivers.
 		var collected metricdata.ResourceMetrics
 		require.NoError(t, s.reader.Collect(t.Context(), &collected))
 		shared := 0
