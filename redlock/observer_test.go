@@ -418,6 +418,7 @@ func TestAnObserverThatPanicsHarmsNothing(t *testing.T) {
 		requireOutcome(t, lost.Err(), redlock.ErrLost)
 		c.Node(0).Stop()
 		require.NoError(t, k.Release(t.Context()))
+		synctest.Wait() // Release has not waited for the stopped node, and must fail there before it is back
 		require.NoError(t, c.Node(0).RestartEmpty())
 		time.Sleep(2 * time.Minute)
 
