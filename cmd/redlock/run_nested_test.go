@@ -3,25 +3,30 @@
 package main
 
 import (
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestARunThatWaitsForTheRunAroundItGetsOneWarning(t *testing.T) {
 	t.Parallel()
+	const waits = exitSignal + int(syscall.SIGTERM) // until the test ends it
 	for _, test := range []struct {
 		outer, inner     string
 		status, warnings int
 	}{
-		{"job", "-w 2 job", exitTaken, 1},
-		{"a b", "-w 2 b c", exitTaken, 1},
-		{"--shared job", "-w 2 job", exitTaken, 1},
-		{"--permits 1 job", "-w 2 --permits 1 job", exitTaken, 1},
-		{"job", "-w 2 busy", exitTaken, 0},
+		{"job", "job", waits, 1},
+		{"a b", "b c", waits, 1},
+		{"--shared job", "job", waits, 1},
+		{"--permits 1 job", "--permits 1 job", waits, 1},
+		{"job", "busy", waits, 0},
 		{"job", "--try job", exitTaken, 0},
 		{"job", "--once 1h -w 60 job", exitOK, 0},
 		{"job", "--key-prefix other: job", exitOK, 0},
@@ -35,8 +40,21 @@ func TestARunThatWaitsForTheRunAroundItGetsOneWarning(t *testing.T) {
 			cmd := commandLine(t, cluster, strings.Fields("run "+test.outer+" -- env "+asCommand+"=1")...)
 			cmd.Args = append(append(cmd.Args, cmd.Path), strings.Fields("run "+test.inner+" -- true")...)
 			p := startCommand(t, cmd)
+			if test.status == waits {
+				awaitRetry(t, cluster.Node(0))
+				p.signal(syscall.SIGTERM)
+			}
 			assert.Equal(t, test.status, p.status(), p.stderr.String())
 			assert.Equal(t, test.warnings, strings.Count(p.stderr.String(), "an outer redlock run"), p.stderr.String())
 		})
 	}
+}
+
+// awaitRetry returns when a waiter has joined a queue, and has gone on trying.
+func awaitRetry(t *testing.T, node *redlocktest.Node) {
+	t.Helper()
+	isQueue := func(key string) bool { return strings.HasPrefix(key, "redlock:queue:") }
+	require.Eventually(t, func() bool { return slices.ContainsFunc(node.Keys(), isQueue) }, eventually, 10*time.Millisecond)
+	before := node.CountOf("EVALSHA")
+	require.Eventually(t, func() bool { return node.CountOf("EVALSHA") >= before+2 }, eventually, 10*time.Millisecond)
 }
