@@ -89,10 +89,7 @@ func advise(v *Verdict, servers []*server, findings []Finding) advice {
 	if v.NodeLoss == SurvivalNo {
 		spare.text = "use three independent servers"
 		if !slices.ContainsFunc(servers, func(n *server) bool { return !n.guardable() || n.mayFailOver() }) {
-			spare.text += ", or a replica with automatic failover"
-			if !servers[0].guarded() {
-				spare.text += " and WithFailoverGuard (--failover-guard)"
-			}
+			spare.text += ", or a replica with automatic failover and WithFailoverGuard (--failover-guard)"
 		}
 	}
 	return cmp.Or(
