@@ -123,9 +123,10 @@ func TestCleaningUpAfterALostTryDeletesNoLaterLockWithTheSameValue(t *testing.T)
 			c.Node(i).SetDelay(4 * time.Second)
 		}
 		require.Error(t, try())
+		synctest.Wait() // The releases are in flight, too.
 		for i := range 3 {
+			c.Node(i).SetDelay(0) // This comes first, because the client may reconnect at once.
 			c.Node(i).DropConnections()
-			c.Node(i).SetDelay(0)
 		}
 		require.Eventually(t, func() bool { return try() == nil }, time.Second, time.Millisecond)
 		require.Error(t, try())
