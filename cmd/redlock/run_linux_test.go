@@ -205,6 +205,19 @@ func TestCtrlZStopsTheCommandAndGivesTheTerminalBack(t *testing.T) {
 	}
 }
 
+// After fg, a SIGCONT can meet the command's first read of the terminal, which then stops the command
+// twice. Only one of these stops is still true when redlock lends the terminal.
+func TestACommandThatIsContinuedWhileItAsksForTheTerminalIsNotSuspended(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 1)
+	const continues = `(trap "" TTIN; for i in $(seq 2000); do kill -CONT $PPID; done) & sleep 0.002;`
+	for range 20 {
+		screen, p := onTerminal(t, cluster, `set -m; "$R" run job -- sh -c '`+continues+` read line; wait; exit 4'; exit $?`)
+		screen.send("something\n")
+		require.Equal(t, 4, p.status(), screen.shown.String())
+	}
+}
+
 func TestACommandThatWasStoppedForTooLongIsNotContinued(t *testing.T) {
 	t.Parallel()
 	cluster := redlocktest.Start(t, 3)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"runtime"
 	"slices"
 	"syscall"
@@ -44,6 +45,9 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	watchdog := startWatchdog() // It starts first, so that it is no member of the family.
 	defer watchdog.dismiss()
 	family := newFamily()
+	changed := make(chan os.Signal, 1)
+	signal.Notify(changed, syscall.SIGCHLD)
+	defer signal.Stop(changed)
 	err := cmd.Start()
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) {
 		script := cmd
@@ -59,7 +63,9 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	j := &job{Options: o, group: cmd.Process.Pid, family: family}
 	j.tty = openTerminal()
 	defer j.tty.close(j.group)
-	return j.attend(ctx, cmd), nil
+	result := j.attend(ctx, changed)
+	_ = cmd.Wait() // The command has been reaped, so this only waits for its output.
+	return result, nil
 }
 
 // isText tells a script from a program for other machines.
@@ -95,10 +101,11 @@ const (
 	together = time.Second
 )
 
-// attend waits for the end of the job.
-func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
-	changes := make(chan syscall.WaitStatus)
-	go watch(cmd, changes)
+// attend waits for the end of the job. changed receives SIGCHLD.
+//
+// One goroutine both reads the command's status and signals it. Otherwise it could act on a stop
+// that its own SIGCONT has already ended, and suspend a job that is running.
+func (j *job) attend(ctx context.Context, changed <-chan os.Signal) Result {
 	var (
 		result Result
 		ended  bool      // the command; there may be more in the group
@@ -110,8 +117,11 @@ func (j *job) attend(ctx context.Context, cmd *exec.Cmd) Result {
 	)
 	for {
 		select {
-		case now := <-changes:
+		case <-changed:
+			now, ok := j.reap()
 			switch {
+			case !ok || ended:
+				continue
 			case now.Exited():
 				result.Status = now.ExitStatus()
 			case now.Signaled():
@@ -235,32 +245,20 @@ func sendTo(id int, s syscall.Signal) error {
 // waited for, so its id could be somebody else's as soon as the group is
 // empty; but the system gives out all other ids before it does one again.
 func (j *job) groupGone() bool {
-	for {
-		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil) // see adoptOrphans
-		if err != nil || pid == 0 {
-			break
-		}
-	}
 	return errors.Is(syscall.Kill(-j.group, 0), syscall.ESRCH) // any other error is about somebody who is there
 }
 
-// watch sends the status of the command each time a signal has stopped it, and when it has ended. It also reaps orphans.
-func watch(cmd *exec.Cmd, changes chan<- syscall.WaitStatus) {
+// reap collects the children that have ended, including orphans (see adoptOrphans), without blocking.
+// It returns the command's status if the command has stopped or ended since the last call.
+func (j *job) reap() (command syscall.WaitStatus, ok bool) {
 	for {
 		var status syscall.WaitStatus
-		switch pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil); {
-		case errors.Is(err, syscall.EINTR), err == nil && pid != cmd.Process.Pid:
-			continue
-		case err != nil: // it has ended, and somebody else was told how
-			status = 0xff << 8
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG|syscall.WUNTRACED, nil)
+		if err != nil || pid == 0 {
+			return command, ok
 		}
-		ended := status.Exited() || status.Signaled()
-		if ended {
-			_ = cmd.Wait() // for its output
-		}
-		changes <- status
-		if ended {
-			return
+		if pid == j.group {
+			command, ok = status, true
 		}
 	}
 }

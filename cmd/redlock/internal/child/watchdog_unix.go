@@ -46,6 +46,6 @@ func (w *watchdog) guard(group int) {
 func (w *watchdog) dismiss() {
 	if w != nil {
 		_, _ = fmt.Fprintln(w.input)
-		_ = w.shell.Wait() // If somebody has killed the shell, watch has reaped it already.
+		_ = w.shell.Wait() // If somebody has killed the shell, it has been reaped already.
 	}
 }
