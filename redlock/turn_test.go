@@ -111,8 +111,10 @@ func TestAQuietWaiterKeepsItsTurnWhileItVerifiesTheServer(t *testing.T) {
 		release(t, acquired(t, busy, "other"))
 		release(t, held)
 		rival := wait(t.Context(), busy)
-		release(t, requireGrant(t, waiter, time.Now(), 25*time.Millisecond))
-		release(t, requireGrant(t, rival, time.Now(), 25*time.Millisecond))
+		turn := requireGrant(t, waiter, time.Now(), 25*time.Millisecond)
+		synctest.Wait() // The rival has just connected, too. If it joined after the release, it would sleep through the claim.
+		release(t, turn)
+		release(t, requireGrant(t, rival, time.Now(), 0))
 	})
 }
 
