@@ -47,7 +47,7 @@
 //
 // Ctrl-Z stops both programs, and then nobody renews the lock. If you continue too late, the
 // program is terminated. A pager behind redlock can stop redlock alone, if the program uses the
-// terminal too.
+// terminal too. If one run is nested in another, Ctrl-Z or fg may have to be repeated.
 //
 // # Combining flags
 //

@@ -205,7 +205,14 @@ func TestCtrlZStopsTheCommandAndGivesTheTerminalBack(t *testing.T) {
 	}
 }
 
-// After fg, a SIGCONT can meet the command's first read of the terminal, which then stops the command
+// Without job control nobody would continue redlock, so the system does not stop it.
+func TestACommandThatStopsIsContinuedIfTheShellHasNoJobControl(t *testing.T) {
+	t.Parallel()
+	_, p := onTerminal(t, redlocktest.Start(t, 1), `"$R" run job -- sh -c 'kill -TSTP $$; exit 4'`)
+	assert.Equal(t, 4, p.status())
+}
+
+// A SIGCONT can meet the command's first read of the terminal, which then stops the command
 // twice. Only one of these stops is still true when redlock lends the terminal.
 func TestACommandThatIsContinuedWhileItAsksForTheTerminalIsNotSuspended(t *testing.T) {
 	t.Parallel()

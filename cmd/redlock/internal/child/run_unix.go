@@ -87,6 +87,8 @@ type job struct {
 	tty    *terminal
 	family family
 	owed   syscall.Signal // for those outside the group, when it has ended; 0 for none
+
+	notSuspended <-chan time.Time // fires if no SIGCONT follows suspend
 }
 
 const (
@@ -155,6 +157,8 @@ func (j *job) attend(ctx context.Context, changed <-chan os.Signal) Result {
 				j.passOwed()
 				return result
 			}
+		case <-j.notSuspended:
+			j.resume()
 		case <-lost:
 			lost = nil
 			result.Stopped = true
@@ -195,10 +199,7 @@ func (j *job) pass(s syscall.Signal) {
 	case syscall.SIGUSR1, syscall.SIGUSR2:
 		j.report(s, sendTo(j.group, s))
 	case syscall.SIGCONT:
-		// Ours, too, after a suspension.
-		if j.MayGoOn() {
-			j.send(syscall.SIGCONT)
-		}
+		j.resume()
 	case syscall.SIGTERM:
 		j.send(s)
 	case syscall.SIGWINCH:

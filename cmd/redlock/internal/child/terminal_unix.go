@@ -40,6 +40,10 @@ func (t *terminal) isWith(group int) bool { return t != nil && t.foreground() ==
 
 // takeBack takes the foreground back from the group, so that Ctrl-C reaches us.
 func (t *terminal) takeBack(group int) {
+	if t == nil {
+		return
+	}
+	t.lent = false
 	if t.isWith(group) {
 		t.setForeground(t.home)
 	}
@@ -77,36 +81,39 @@ func (j *job) paused(by syscall.Signal) {
 		return // by somebody who will continue it
 	case (by == syscall.SIGTTIN || by == syscall.SIGTTOU) && t.foreground() == t.home:
 		t.lent = true
+		j.resume()
 	case by == syscall.SIGSTOP && t.foreground() != j.group:
 		return
 	default:
 		j.suspend()
 	}
-	j.resume()
 }
 
-// suspension is longer than it takes to be stopped.
+// suspension is longer than it takes to be stopped, or to learn of being continued.
 const suspension = 50 * time.Millisecond
 
 // suspend stops this process and the rest of its group, as the terminal would
 // have if the command had been among them: the shell wants its terminal back.
-// It returns when somebody has continued us; or soon, if there is no such
-// shell, for then the system does not stop us.
+// The SIGCONT that continues us then resumes the command. Without such a shell
+// the system does not stop us, and a timer stands in for the signal. Only one of
+// them may resume the command, because a second SIGCONT would cancel the next Ctrl-Z.
 //
 // Not by SIGTSTP: that is passed on, and the Go runtime keeps a signal that it
 // has ever caught from having its own effect.
 func (j *job) suspend() {
 	_ = j.signalAll(syscall.SIGSTOP)     // those who ignore what has stopped the command
 	_ = syscall.Kill(0, syscall.SIGTTIN) // we are there
-	time.Sleep(suspension)
+	time.Sleep(suspension)               // The timer must not run while we are stopped.
+	j.notSuspended = time.After(suspension)
 }
 
 // resume continues the command, unless too much time has passed.
 func (j *job) resume() {
+	j.notSuspended = nil
 	if !j.MayGoOn() {
 		return
 	}
-	if j.tty.lent && j.tty.foreground() == j.tty.home {
+	if j.tty != nil && j.tty.lent && j.tty.isWith(j.tty.home) {
 		j.tty.setForeground(j.group)
 	}
 	j.send(syscall.SIGCONT)
