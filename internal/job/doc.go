@@ -33,7 +33,7 @@
 //     is as long as the job's interval, or the job is.
 //  8. move: While the nodes are being changed, a token is on a quorum if it has the majorities that its
 //     own client needs, which its mark tells. A caller is in doubt only if its own keys may have had a
-//     majority of a list in which that token has one. Winning the other list cannot have misled anybody.
+//     majority of a list that this client may have. Winning the other list cannot have misled anybody.
 //  9. plain: A job can also be an ordinary lock with a minimum hold, whose window is that hold less the
 //     maximum wait. A rival's pause may be shorter than the caller's. So the caller looks during a
 //     pause, and gives up if a window has passed since it last found the name free.

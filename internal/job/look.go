@@ -64,11 +64,12 @@ type Trace struct {
 }
 
 // doubt returns when the first of the attempts began for which the holder may have skipped the job, or 0
-// if there is none. The holder's client sees only the lists in which it has a majority.
+// if there is none. The holder's client sees only its own lists, and has a majority in each of them.
 func (l Look) doubt(traces []Trace) time.Duration {
-	on := l.having(l.Keys[l.Holder()])
+	key := l.Keys[l.Holder()]
+	on := l.having(key)
 	for _, t := range traces {
-		for list := range l.Lists.All {
+		for list := range l.Lists.OfClient(key.Mark, on).All {
 			if on.MostOf(list) && t.Maybe.MostOf(list) {
 				return t.Began
 			}

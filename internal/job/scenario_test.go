@@ -19,8 +19,8 @@ import (
 // other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
 // The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
 // no reply, "readers" or "forever". A doubt stays in force, and is about the nodes that -maybe marks with
-// a 1, or all. With -previous N, the last N nodes are
-// the previous list of a caller that is moving.
+// a 1, or all. With -previous N, the last N nodes are the previous list of a caller that is moving.
+// With -shared N, the first N of these are in its current list, too.
 type scenario struct {
 	call   *job.Call
 	vigil  job.Vigil
@@ -69,6 +69,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	maybe := f.String("maybe", "11111", "")
 	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
 	previous := f.Int("previous", 0, "how many nodes at the end are another list")
+	shared := f.Int("shared", 0, "how many nodes are in both lists")
 	require.NoError(t, f.Parse(words[2:]))
 	if s.call == nil {
 		s.call = job.NewCall(settings, start)
@@ -89,6 +90,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	}
 	look.Lists = lease.Lists{Current: lease.First(len(look.Keys) - *previous)}
 	look.Lists.Previous = lease.First(len(look.Keys)) &^ look.Lists.Current
+	look.Lists.Current = lease.First(look.Lists.Current.Len() + *shared)
 	switch words[1] {
 	case "decided":
 		return fmt.Sprint(look.IsDecided(s.traces))

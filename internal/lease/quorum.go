@@ -134,6 +134,19 @@ func (l Lists) Won(mark Mark, on Set) bool {
 	return l.Quorum(on)
 }
 
+// OfClient returns the lists that the client of a token may have, given the token's mark and the nodes
+// that show it. A majority does not tell: if the lists share nodes, a client of one can have most of both.
+func (l Lists) OfClient(mark Mark, on Set) Lists {
+	fits := func(list Set) bool { return int(mark) == list.Len() && on&^list == 0 }
+	switch {
+	case fits(l.Current) == fits(l.Previous):
+		return l
+	case fits(l.Current):
+		return Lists{Current: l.Current}
+	}
+	return Lists{Current: l.Previous}
+}
+
 // Conflicts reports whether the mark proves that its client and this one can hold a lock at the same
 // time. Even if one list is a part of the other, the longer one has room for a majority of each.
 // That is so for any two odd lengths that differ.
