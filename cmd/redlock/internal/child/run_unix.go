@@ -64,6 +64,7 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	j.tty = openTerminal()
 	defer j.tty.close(j.group)
 	result := j.attend(ctx, changed)
+	j.reap()       // A SIGCHLD may still be pending.
 	_ = cmd.Wait() // The command has been reaped, so this only waits for its output.
 	return result, nil
 }
