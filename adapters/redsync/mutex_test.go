@@ -723,8 +723,10 @@ func TestTwoMutexesWithOneConstantValueExcludeEachOther(t *testing.T) {
 		first := newRedsync(t, c).NewMutex(job, pod)
 		second := newRedsync(t, c).NewMutex(job, pod)
 		require.NoError(t, first.TryLock())
+		// The first mutex needs all three grants, because the second cleans up on a node whose refusal is still in flight.
+		synctest.Wait()
 		require.Error(t, second.TryLock())
-		ok, err := first.Extend() // what the second did has undone nothing
+		ok, err := first.Extend()
 		require.NoError(t, err)
 		require.True(t, ok)
 	})
