@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -66,6 +67,8 @@ func TestAPairCostsFewAllocationsAndOneWriteForEachNodeAndOperation(t *testing.T
 }
 
 func TestACrowdSharesItsWrites(t *testing.T) {
+	// With several threads, the size of a batch depends on which of them the system lets run.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	nodes := &cheapNodes{}
 	l := nodes.locker(t)
 	const callers, pairs = 64, 50
