@@ -44,14 +44,8 @@ func TestReplicasThatSplitTheVotesOrComeLateRunAJobOnce(t *testing.T) {
 	t.Parallel()
 	c := nodes.Start(t, 3)
 	var replicas [][]string
-	for near := range c.Len() { // Each reaches another node first.
-		network := proxy.Front(t, c.Addrs())
-		for node, p := range network {
-			if node != near {
-				p.Latency(30*time.Millisecond, 0)
-			}
-		}
-		replicas = append(replicas, network.Addrs())
+	for near := range c.Len() {
+		replicas = append(replicas, reachingFirst(t, c, near).Addrs())
 	}
 	require.Equal(t, 1, onReplicas(t, "job", time.Hour, eventually, replicas))
 	require.Zero(t, onReplicas(t, "job", time.Hour, eventually, replicas))

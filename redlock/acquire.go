@@ -39,8 +39,10 @@ func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (
 // replied. If others have waited for the lock within the last second, it first lets them pass, for a few round trips. As
 // with Acquire, the lock ends before its TTL is over unless you renew it.
 //
-// Contenders that try in the same moment can split the votes. Then each of them gets ErrTaken. Where one must get the
-// lock, use Acquire or Do with [WithMaxWait], or [Locker.DoOnce] for a job that starts on many replicas at once.
+// If several callers try a free lock at the same time, [one of them gets it], as with SET NX on one Redis.
+// After split votes, that takes a few more round trips.
+//
+// [one of them gets it]: https://github.com/redquorum/go-redlock/blob/main/docs/guarantees.md#15-of-simultaneous-tries-one-wins
 func (l *Locker) TryAcquire(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	return l.lock(ctx, []string{name}, &l.config.Lock, opts, false)
 }
@@ -121,10 +123,11 @@ type target struct {
 	caller context.Context // for the observer only: it does not end with the lock
 	asked  time.Duration   // when the method was called
 
-	single    bool          // the caller makes one attempt, and joins no queue
-	tolerates time.Duration // for how long the next attempt may wait for the failover guard
-	hasTurn   bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
-	permit    *permit       // set if the lock is a permit of a semaphore
+	single      bool          // the caller makes one attempt, and joins no queue
+	lastAttempt bool          // the next attempt is the last that [WithMaxAttempts] allows
+	tolerates   time.Duration // for how long the next attempt may wait for the failover guard
+	hasTurn     bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+	permit      *permit       // set if the lock is a permit of a semaphore
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, defaults *config.Lock, opts []LockOption, waits bool) (*Lock, error) {

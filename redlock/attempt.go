@@ -41,6 +41,7 @@ func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss)
 		return nil, &miss{abort: err}
 	}
 	k := l.newLock(t, drawn)
+	k.lease.Contends = t.breaksTies() && len(l.nodes) > 1
 	k.ask(ctx, lease.Acquire, k.lease.Acquire)
 	m := k.conclude(ctx, k.whyNotAcquired)
 	if len(l.config.Observers) > 0 {
@@ -133,6 +134,7 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 		return nil
 	}
 	r := k.confirm
+	refusal := k.openTieLocked(now)
 	k.mu.Unlock()
 
 	defer k.step(func(now time.Duration) { k.deleteLocked(now, 0) })
@@ -142,6 +144,10 @@ func (k *Lock) conclude(ctx context.Context, whyNot func(context.Context, lease.
 		detail, outcome = whyNot(ctx, phase)
 	}
 	m := r.failure()
+	if refusal != nil {
+		m = refusal
+		detail, outcome = "", ErrTaken
+	}
 	m.took = k.locker.now() - k.attempt.began
 	switch m.Ended = lockctx.Ended(ctx); {
 	case m.Ended != nil:

@@ -57,12 +57,7 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 		r = k.releaseRequestLocked(now, c)
 	}
 	r.command = c
-	c.TTL = k.lease.KeysTTL(c)
-	if k.config.Shared {
-		r.script, r.read = k.readerScript(c)
-	} else {
-		r.script, r.read = k.writerScript(c)
-	}
+	r.script, r.read = k.scriptLocked(c)
 	// No wake-ups follow a defeat: the rivals retry, and a waiter would split the votes again.
 	if c.Op == lease.Release && !k.attempt.tallyLocked().CannotWin() {
 		k.wakeWaitersLocked(r)
@@ -70,7 +65,16 @@ func (k *Lock) requestLocked(now time.Duration, c lease.Command) *request {
 	return r
 }
 
-// writerScript returns the script for a command of an ordinary lock, and how to read its reply.
+// scriptLocked returns the script for a command, and how to read its reply.
+func (k *Lock) scriptLocked(c lease.Command) (*scripts.Call, replyReader) {
+	c.TTL = k.lease.KeysTTL(c)
+	if k.config.Shared {
+		return k.readerScript(c)
+	}
+	return k.writerScript(c)
+}
+
+// writerScript is [Lock.scriptLocked] for an ordinary lock.
 func (k *Lock) writerScript(c lease.Command) (*scripts.Call, replyReader) {
 	keys, token, counters := k.keys, k.Token(), k.counters(c.Number)
 	switch {

@@ -108,6 +108,7 @@ type QuorumError struct {
 	Ended   error  // why the caller's context ended, if that ended the operation
 
 	maxWaitOver bool // Ended is the deadline of [WithMaxWait], and not that of the caller's context
+	contested   bool // no token was seen on a quorum, so perhaps nobody holds the lock
 }
 
 // Unwrap returns the outcome, the context's error and cause, and the node errors.
@@ -204,7 +205,7 @@ func (e *QuorumError) holders() string {
 		verb = " are "
 	}
 	state, holder := "held", "another client"
-	if e.Granted > 0 && e.Refused < e.Quorum { // The votes are split.
+	if e.contested {
 		state = "held or wanted"
 	}
 	switch {

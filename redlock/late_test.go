@@ -67,7 +67,7 @@ func TestANodeThatIsNotWaitedForHasNotFailed(t *testing.T) {
 func TestANodeThatNeverAnsweredHasTheNodeTimeout(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 5)
-		split(c)
+		foreign(c, 0, 1) // These keys begin no tie-break.
 		c.Node(4).Hang()
 		l := coldLocker(t, c)
 		start := time.Now()

@@ -77,10 +77,7 @@ func (k *Lock) compareLists(holder scripts.Acquired) {
 	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
 		return
 	}
-	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark)}
-	if token.CheckOwner(holder.Owner) == nil {
-		e.Owner = holder.Owner
-	}
+	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark), Owner: ownerOf(holder)}
 	l.logMismatch.Do(func() {
 		l.log.Error("a holder has another number of nodes, so a lock can have two holders; give all clients the same list",
 			"names", e.Names, "owner", e.Owner, "theirs", e.Theirs, "ours", e.Ours)

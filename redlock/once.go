@@ -128,7 +128,7 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 		c.last = m
 	}
 	c.failed = append(c.failed, k)
-	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd, HadFirst: c.hadFirstNode(m)}
+	a := job.Attempt{Token: k.Token(), PauseEnd: m.pauseEnd}
 	switch {
 	case m.fatal:
 		a.Failure = job.Fatal
@@ -139,12 +139,6 @@ func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 		a.Failure = job.Paused
 	}
 	return c.rules.Missed(l.now(), a)
-}
-
-// hadFirstNode reports whether an attempt was granted the first node that has voted, in the order in
-// which clients choose the node of a queue.
-func (c *jobCall) hadFirstNode(m *miss) bool {
-	return m.granted.Has(c.locker.queues.FirstNode(c.keys[0], ^(m.granted | m.refused)))
 }
 
 // sleep waits until some time. A caller that has found no quorum also waits for the pacer.

@@ -234,7 +234,7 @@ func TestAResumeSaysLostOnlyOfALockThatIsLost(t *testing.T) {
 			want:   redlock.ErrNoQuorum,
 		},
 		"has lost it": {
-			number: func([]byte) []byte { return []byte("*3\r\n:5000\r\n$-1\r\n:1\r\n") },
+			number: func([]byte) []byte { return []byte("*4\r\n:5000\r\n$-1\r\n$1\r\nx\r\n:1\r\n") },
 			want:   redlock.ErrLost,
 		},
 	} {

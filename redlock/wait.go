@@ -100,6 +100,7 @@ func (w *wait) attemptUntilDone(ctx context.Context) (won *Lock, _ *miss) {
 	defer func() { w.strategy.leave(won) }()
 	w.strategy.begin(ctx)
 	for attempt := 1; ; attempt++ {
+		w.lastAttempt = attempt == w.config.MaxAttempts
 		k, m := w.attemptWhenAdmitted(ctx, try)
 		switch {
 		case k != nil:

@@ -89,6 +89,7 @@ func (w *lockWait) noteRivals(key string, place waiting.Place) {
 	if w.last == nil && (place.TTL > 0 || place.Ahead > 0) {
 		m := w.locker.heldByOthers(w.target, []string{w.names[slices.Index(w.keys, key)]}, place.TTL)
 		m.Readers, m.Refused = place.Shared, 1 // The queue's node has said so.
+		m.contested = place.TTL == 0 || len(w.locker.nodes) > 1
 		w.last = m
 		w.local.note(m, w.locker.now())
 	}

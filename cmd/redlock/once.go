@@ -22,7 +22,7 @@ func (r *runner) checkOnce() error {
 	case r.Bool("shared"), r.IsSet("permits"):
 		return usage("run: --once cannot be combined with --shared or --permits, which let several commands run")
 	case r.triesOnce():
-		return usage("run: --once needs time to retry after split votes; leave out --try and --wait 0")
+		return usage("run: --once needs time to retry in an outage; leave out --try and --wait 0")
 	case r.IsSet("min-hold"):
 		return usage("run: --once already sets how long the lock is kept; leave out --min-hold")
 	case r.IsSet("outage-tolerance"):

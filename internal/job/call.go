@@ -24,7 +24,6 @@ type Attempt struct {
 	Token    string
 	Failure  Failure
 	PauseEnd time.Duration // set if it is Paused
-	HadFirst bool          // of the nodes that have voted, it was granted the one that all callers put first
 }
 
 // Failure says why an attempt has failed.
@@ -154,10 +153,6 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 		}
 		return Step{Do: Peek, Thorough: true}
 	case Refused:
-		if a.HadFirst && c.splits == 0 && c.mayTry(now+c.Retry.Min) { // split: a look could take too long
-			c.splits, c.why, c.sawOthers = 1, Split, true
-			return c.retry(now, c.Retry.Min)
-		}
 	}
 	return Step{Do: Peek}
 }
@@ -219,8 +214,6 @@ func (c *Call) delayAfterLook(now time.Duration) time.Duration {
 		return max(min(c.last.PauseEnd-now, c.PauseRetry(), c.Wait/4), time.Millisecond)
 	case c.splits == 0:
 		return c.draw(c.Retry)
-	case c.last.HadFirst: // split
-		return c.Retry.Min
 	}
 	return c.draw(c.Retry) + c.draw(Delay{c.roundTrip, time.Duration(1+c.splits) * c.roundTrip})
 }

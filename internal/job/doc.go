@@ -23,9 +23,9 @@
 //     seen another's token on a quorum counts on the window alone, since that one's wait may be shorter.
 //  4. pause: The wait begins anew after the pause of a guard. Meanwhile the caller keeps trying and
 //     looking, because a rival's pause may be shorter.
-//  5. split: After split votes, the caller that had the first node retries first, and at first
-//     without a look. The others give it a round trip, and more after each split. Their wait can end
-//     meanwhile, so they look once more. No look waits for a slow node that cannot change its outcome.
+//  5. split: After split votes, a rival may be about to win the tie-break of package lease. So a caller
+//     gives it a round trip, and more after each split. The wait can end meanwhile, so the caller
+//     looks once more. No look waits for a slow node that cannot change its outcome.
 //  6. keep: Once a job has begun, its keys last until the hold is over, whatever ends its lock. They
 //     also outlast the lock by one wait, for a caller that came at the last moment. A renewal adds
 //     nothing to the hold, so a crash does not cost the next run.

@@ -61,7 +61,6 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.DurationVar(&settings.Wait, "wait", 2*time.Second, "")
 	f.IntVar(&settings.MaxAttempts, "max-attempts", 0, "")
 	f.BoolVar(&settings.WaitForGuard, "wait-for-guard", true, "")
-	f.BoolVar(&attempt.HadFirst, "had-first", false, "")
 	f.Func("until", "", moment(&attempt.PauseEnd))
 	f.Func("began", "", moment(&look.Began))
 	var trace job.Trace

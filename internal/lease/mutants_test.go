@@ -17,7 +17,7 @@ var mutants = []struct{ about, old, new, config string }{
 	{"half of the nodes are a quorum", "return n/2 + 1", "return n / 2", "one-waits-fence"},
 	{"drift is ignored", "until := c.At + c.TTL - l.Drift", "until := c.At + c.TTL", "one-deep"},
 	{"the TTL is counted from the reply, not from the sending", "l.promise(n, c, r)", "c.At = now; l.promise(n, c, r)", "one-single"},
-	{"validity is not checked again after the deciding vote", "if now >= l.Deadline() {\n\t\tpossible", "if l.Deadline() == 0 {\n\t\tpossible", "one-single"},
+	{"validity is not checked again after the deciding vote", "if now >= l.Deadline() {\n\t\tif l.Phase", "if l.Deadline() == 0 {\n\t\tif l.Phase", "one-single"},
 	{"a late answer revives an expired lock", "\tl.Tick(now) // first: no answer revives a lock that has expired\n", "", "one-single"},
 	{"a lock is renewed after its deadline", "if l.Tick(now); l.Phase != Held || now == l.Began {", "if l.Phase != Held || now == l.Began {", "one-single"},
 	{"a lock is renewed after its release", "l.Phase != Held || now == l.Began", "l.Phase < Held || now == l.Began", "one-break"},
@@ -56,6 +56,8 @@ var mutants = []struct{ about, old, new, config string }{
 	{"the previous list has no part in the deadline", "if !l.Moving() {\n\t\treturn l.Current.Reached", "if true {\n\t\treturn l.Current.Reached", "one-moving-away"},
 	{"one list stores the fencing number", " && (!l.Moving() || nodes.MostOf(l.Previous))", "", "one-moving-fence"},
 	{"a majority of either list confirms the fencing number", "return l.Lists.Quorum(l.where(which))", "return l.Lists.Either(l.where(which))", "one-moving-fence"},
+	{"a node is asked again while a command is late", "nodes &^ l.where(Node.dirty)", "nodes & l.where(func(n Node) bool { return n.Keys == Free || n.Keys == Late })", "one-tie-lost"},
+	{"a node that is asked again counts as clean", "l.set(Command{Op: Acquire, To: to, At: l.Began, TTL: l.TTL})", "Command{Op: Acquire, To: to, At: l.Began, TTL: l.TTL}", "one-tie"},
 	{"any server confirms for a node", " && r.Server == n.Server", "", "one-stray-fence"},
 }
 

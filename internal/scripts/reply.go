@@ -21,6 +21,8 @@ type Acquired struct {
 	// holder uses another library, which calls no waiter. Only for refused votes.
 	Owner   string
 	Foreign bool
+	// ID is the beginning of that holder's token, or of the readers' marker.
+	ID string
 	// Mark is the character of that holder's token which has its mark, or 0; see package token.
 	Mark byte
 	// Shared says that readers hold a key, and Barred that a waiting writer keeps new readers out.
@@ -30,6 +32,9 @@ type Acquired struct {
 // maxFence is where the exact numbers of Lua end. No script returns more. A node that did
 // would use up the numbers of all nodes, which are raised to the largest of a quorum.
 const maxFence = 1 << 53
+
+// idLength is the length of an [Acquired.ID], at most.
+const idLength = 12
 
 // ParseAcquire reads the reply to [Acquire] of keys keys.
 func ParseAcquire(reply any, keys int) (Acquired, error) {
@@ -45,17 +50,18 @@ func ParseAcquire(reply any, keys int) (Acquired, error) {
 }
 
 func parseRefusal(reply []any, keys int) (Acquired, error) {
-	if len(reply) < 3 {
+	if len(reply) < 4 {
 		return Acquired{}, unexpected(acquire, reply)
 	}
 	wait, isTTL := parseTTL(reply[0])
 	owner, isLabel := reply[1].([]byte)
 	foreign, shared, barred := reply[1] == nil, reply[1] == int64(1), reply[1] == int64(2)
-	held, isHeld := parsePositions(reply[2:], keys)
-	if !isTTL || !isLabel && !foreign && !shared && !barred || !isHeld {
+	id, isID := reply[2].([]byte)
+	held, isHeld := parsePositions(reply[3:], keys)
+	if !isTTL || !isLabel && !foreign && !shared && !barred || !isID || len(id) > idLength || !isHeld {
 		return Acquired{}, unexpected(acquire, reply)
 	}
-	refusal := Acquired{Wait: wait, Foreign: foreign, Shared: shared, Barred: barred, Held: held}
+	refusal := Acquired{Wait: wait, ID: string(id), Foreign: foreign, Shared: shared, Barred: barred, Held: held}
 	if len(owner) >= 2 && owner[0] != 0 && owner[1] == '.' {
 		refusal.Mark, refusal.Owner = owner[0], string(owner[2:])
 	}

@@ -76,7 +76,7 @@ func seed(f *testing.F) {
 		"\x03\x02OK", "\x04\x02OK", "\x05\x07ERR why", "\x041\x00", // texts
 		"\x06\x00",                                             // an empty array
 		"\x06\x02\x01\x05\x01\x01",                             // too short for a refusal
-		"\x06\x03\x01\x05\x00\x01\x01",                         // a refusal
+		"\x06\x04\x01\x05\x00\x03\x02id\x01\x01",               // a refusal
 		"\x06\x03\x01\x00\x01\x05\x01\x00",                     // a place in a queue
 		"\x06\x02\x01\xff\x01\x01",                             // for ever
 		"\x06\x03\x01\x00\x01\x01\x01\x02",                     // of two keys
@@ -106,7 +106,7 @@ func encodeAcquired(a scripts.Acquired) any {
 	if a.Wait == scripts.Forever {
 		left = -1
 	}
-	reply := []any{left, []byte{}}
+	reply := []any{left, []byte{}, []byte(a.ID)}
 	if a.Mark != 0 {
 		reply[1] = append([]byte{a.Mark, '.'}, a.Owner...)
 	}
@@ -248,6 +248,7 @@ func asRead(left any) any {
 }
 
 func TestRepliesAtTheEdges(t *testing.T) {
+	id := []byte("other")
 	for _, test := range []struct {
 		name  string
 		reply any
@@ -259,19 +260,20 @@ func TestRepliesAtTheEdges(t *testing.T) {
 		{name: "the largest number", reply: limit - 1, keys: 1, want: granted(limit - 1)},
 		{name: "a number that Lua cannot have counted", reply: limit, keys: 1, err: ": 9007199254740992"},
 		{name: "a negative number", reply: int64(-1), keys: 1, err: ": -1"},
-		{name: "a holder that is gone in this millisecond", reply: []any{int64(0), nil, int64(1)}, keys: 1, want: refused(0, 0)},
-		{name: "a holder for ever", reply: []any{int64(-1), nil, int64(1)}, keys: 1, want: refused(scripts.Forever, 0)},
-		{name: "the longest wait", reply: []any{longest, nil, int64(1)}, keys: 1, want: refused(time.Duration(longest)*time.Millisecond, 0)},
-		{name: "a wait that would overflow", reply: []any{longest + 1, nil, int64(1)}, keys: 1, want: refused(scripts.Forever, 0)},
-		{name: "a TTL that PTTL reports for no key", reply: []any{int64(-2), nil, int64(1)}, keys: 1, err: "array of 3"},
-		{name: "every key held", reply: []any{int64(5), nil, int64(1), int64(2)}, keys: 2, want: refused(5*time.Millisecond, 0, 1)},
-		{name: "a refusal without a key", reply: []any{int64(5), nil}, keys: 1, err: "array of 2"},
-		{name: "more keys than were asked for", reply: []any{int64(5), nil, int64(1), int64(1)}, keys: 1, err: "array of 4"},
-		{name: "a position before the first", reply: []any{int64(5), nil, int64(0)}, keys: 2, err: "array of 3"},
-		{name: "a position after the last", reply: []any{int64(5), nil, int64(3)}, keys: 2, err: "array of 3"},
-		{name: "a position that is a text", reply: []any{int64(5), nil, []byte("1")}, keys: 2, err: "array of 3"},
-		{name: "a holder with a label", reply: []any{int64(5), []byte("v.db1:17"), int64(1)}, keys: 1, want: heldBy("db1:17", 5*time.Millisecond, 0)},
-		{name: "a label that is an unknown number", reply: []any{int64(5), int64(3), int64(1)}, keys: 1, err: "array of 3"},
+		{name: "a holder that is gone in this millisecond", reply: []any{int64(0), nil, id, int64(1)}, keys: 1, want: refused(0, 0)},
+		{name: "a holder for ever", reply: []any{int64(-1), nil, id, int64(1)}, keys: 1, want: refused(scripts.Forever, 0)},
+		{name: "the longest wait", reply: []any{longest, nil, id, int64(1)}, keys: 1, want: refused(time.Duration(longest)*time.Millisecond, 0)},
+		{name: "a wait that would overflow", reply: []any{longest + 1, nil, id, int64(1)}, keys: 1, want: refused(scripts.Forever, 0)},
+		{name: "a TTL that PTTL reports for no key", reply: []any{int64(-2), nil, id, int64(1)}, keys: 1, err: "array of 4"},
+		{name: "every key held", reply: []any{int64(5), nil, id, int64(1), int64(2)}, keys: 2, want: refused(5*time.Millisecond, 0, 1)},
+		{name: "a refusal without a key", reply: []any{int64(5), nil, id}, keys: 1, err: "array of 3"},
+		{name: "more keys than were asked for", reply: []any{int64(5), nil, id, int64(1), int64(1)}, keys: 1, err: "array of 5"},
+		{name: "a position before the first", reply: []any{int64(5), nil, id, int64(0)}, keys: 2, err: "array of 4"},
+		{name: "a position after the last", reply: []any{int64(5), nil, id, int64(3)}, keys: 2, err: "array of 4"},
+		{name: "a position that is a text", reply: []any{int64(5), nil, id, []byte("1")}, keys: 2, err: "array of 4"},
+		{name: "a holder with a label", reply: []any{int64(5), []byte("v.db1:17"), []byte("abcdefghijkl"), int64(1)}, keys: 1, want: heldBy("db1:17", 5*time.Millisecond, 0)},
+		{name: "a label that is an unknown number", reply: []any{int64(5), int64(3), id, int64(1)}, keys: 1, err: "array of 4"},
+		{name: "an ID that is too long", reply: []any{int64(5), nil, make([]byte, 13), int64(1)}, keys: 1, err: "array of 4"},
 		{name: "an empty array", reply: []any{}, keys: 1, err: "array of 0"},
 		{name: "nothing", reply: nil, keys: 1, err: "<nil>"},
 		{name: "a reply to another command", reply: "OK", keys: 1, err: "\"OK\""},

@@ -68,13 +68,18 @@ func granted(fence int64) scripts.Acquired { return scripts.Acquired{Granted: tr
 
 // refused is what is said of holders whose tokens are not ours, as "other".
 func refused(wait time.Duration, held ...int) scripts.Acquired {
-	return scripts.Acquired{Wait: wait, Held: held, Foreign: true}
+	return refusedFor("other", wait, held...)
+}
+
+func refusedFor(id string, wait time.Duration, held ...int) scripts.Acquired {
+	return scripts.Acquired{Wait: wait, Held: held, Foreign: true, ID: id}
 }
 
 // heldBy is what is said of a holder with a token as this library makes them.
 func heldBy(owner string, wait time.Duration, held ...int) scripts.Acquired {
 	refusal := scripts.Acquired{Wait: wait, Owner: owner, Held: held}
 	if owner != "" {
+		refusal.ID = "abcdefghijkl"
 		refusal.Mark = 'v' // The random part of the tests' tokens ends with it.
 	}
 	return refusal
@@ -140,7 +145,7 @@ func TestAcquire(t *testing.T) {
 			name:  "new: refuses a key that holds this very token",
 			given: state{"b": mine + " for 10m0s"},
 			call:  fresh("a", "b"),
-			want:  refused(10*time.Minute, 1),
+			want:  refusedFor(mine, 10*time.Minute, 1),
 		},
 		{
 			name:  "gives a key of ours a TTL that has lost its own",
@@ -171,7 +176,7 @@ func TestAcquire(t *testing.T) {
 			name:  "takes an empty value for a holder",
 			given: state{"a": " for 30m0s"},
 			call:  acquire("a"),
-			want:  refused(30*time.Minute, 0),
+			want:  refusedFor("", 30*time.Minute, 0),
 		},
 		{
 			name:  "takes no free key if another is held",

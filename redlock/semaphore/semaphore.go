@@ -39,7 +39,8 @@ const MaxPermits = 32
 // [redlock.AcquireDone] for each permit that was tried.
 //
 // Callers that come at the same moment can take permits from each other for a few round trips. So with
-// [redlock.WithMaxWait](0), Do can return ErrTaken although a permit is free. With a longer limit, Do can exceed it by the
+// [redlock.WithMaxWait](0), one of them gets a permit, but others can get ErrTaken although more are free.
+// With a longer limit, Do can exceed it by the
 // node timeout. [redlock.WithMaxAttempts] counts rounds of waiting, each of which may try several
 // permits. The first round lasts the longest retry delay, and they double up to five seconds. The first
 // waiter looks for free permits with backoff, and at least every five seconds.

@@ -8,7 +8,7 @@
 -- Reply granted: the integer fencing counter, 0 without fencing
 --       refused: an array: the longest remaining TTL of a holder in ms (-1: one
 --       never ends), what describe says of a holder (2: a writer waits, from share),
---       then the positions in KEYS of the keys that are held
+--       the ID of that holder, then the positions in KEYS of the keys that are held
 --
 -- A key that already holds the token counts as free, so a repeated acquire is
 -- granted again. A longer TTL stays: a late acquire must not shorten a renewal.
@@ -54,7 +54,7 @@ if n == 1 and only ~= 'again' and not failure then
   end
 end
 
-local held, longest, owner, kept = {}, 0, '', {}
+local held, longest, owner, id, kept = {}, 0, '', '', {}
 for i = 1, n do
   local holder = redis.call('GET', KEYS[i])
   if ARGV[6] and holder == token and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[6]) then holder = false end
@@ -64,13 +64,13 @@ for i = 1, n do
     local left = holder and redis.call('PTTL', KEYS[i]) or 0
     if left < 0 then left = math.huge end
     if left > longest then longest = left end
-    if holder and owner then owner = describe(holder) end
+    if holder and owner then owner, id = describe(holder), identify(holder) end
     held[#held + 1] = i
   end
 end
 if #held > 0 then
   if longest == math.huge then longest = -1 end
-  return {longest, owner, unpack(held)}
+  return {longest, owner, id, unpack(held)}
 end
 if failure then return {err = failure} end
 
@@ -82,7 +82,7 @@ for i = 1, n do
     for j = 1, i - 1 do
       if kept[j] == nil and redis.call('GET', KEYS[j]) == token then redis.call('DEL', KEYS[j]) end
     end
-    return {0, '', i}
+    return {0, '', '', i}
   end
 end
 for i = n + 1, #KEYS do

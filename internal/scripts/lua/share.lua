@@ -4,16 +4,16 @@
 -- ARGV  1 token, 2 TTL in ms
 -- Reply that of acquire
 
-if holder and not shared then return {redis.call('PTTL', key), describe(holder), 1} end
+if holder and not shared then return {redis.call('PTTL', key), describe(holder), identify(holder), 1} end
 local barred = KEYS[3] and redis.call('PTTL', KEYS[3]) or 0
-if barred > 0 and not (shared and remaining(token) > 0) then return {barred, 2, 1} end
+if barred > 0 and not (shared and remaining(token) > 0) then return {barred, 2, '', 1} end
 
 local ttl = tonumber(ARGV[2])
 -- The readers of a lock that was broken must not come back. DEL alone would let a full node grant.
 if not shared and redis.call('EXISTS', readers) == 1 then redis.call('DEL', readers) end
 prolong(token, ttl) -- first, so that a failure leaves no marker that nobody can release
 if not shared then
-  if not redis.call('SET', key, marker, 'NX', 'PX', ARGV[2]) then return {0, '', 1} end
+  if not redis.call('SET', key, marker, 'NX', 'PX', ARGV[2]) then return {0, '', '', 1} end
 elseif redis.call('PTTL', key) < ttl then
   redis.call('PEXPIRE', key, ARGV[2])
 end

@@ -1,0 +1,162 @@
+package redlock
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+)
+
+// This file carries out the tie-break of [lease.Tie]. It is for a caller's last attempt, and for those of
+// a scheduled job. A waiter concedes at once, because it will try again.
+
+// tieBreak is the latest round of an attempt that asks again. The lock's mutex guards it.
+type tieBreak struct {
+	round     int   // counts from 1
+	due       bool  // its timer has not fired yet
+	refreshes bool  // the refusals before it were stale
+	refusal   *miss // the votes before it, for a caller whose context ends meanwhile
+}
+
+// breaksTies reports whether the next attempt goes on after split votes. A token that an adapter has
+// chosen has no rank.
+func (t *target) breaksTies() bool {
+	return (t.single || t.lastAttempt || t.config.Once) && !t.config.Compat.TokensMayRepeat()
+}
+
+// breakTieLocked ends an attempt that is blocked, or schedules its next round.
+func (k *Lock) breakTieLocked(now time.Duration) {
+	if !k.lease.Contends || !k.lease.Blocked(now) || k.attempt.awaitsOtherListLocked() {
+		return
+	}
+	l, a := k.locker, k.attempt
+	last := cmp.Or(k.tieBreak, &tieBreak{})
+	if last.due {
+		return
+	}
+	roundTrip := k.longestRoundTrip()
+	tie := lease.Tie{
+		Lists:   k.lease.Lists,
+		Granted: a.votedLocked(VoteGranted),
+		Pending: a.votedLocked(VotePending),
+		Rivals:  a.rivalsLocked(),
+		Round:   last.round,
+		// Beside a node that is always slow, every round would be stale, and nobody would concede.
+		Stale: !last.refreshes && a.refusedBeforeLocked(now-roundTrip-replyJitter),
+	}
+	delay := lease.TieDelay(tie.Round, roundTrip)
+	inTime := now+delay-a.began <= min(tieTimeouts*l.config.Node.Timeout, k.usefulFor()/2)
+	switch {
+	case !inTime, tie.Round == lease.TieRounds:
+		l.unyielding.add(tie.Rivals)
+		k.lease.Concede(now)
+	case !tie.GoesOn():
+		k.lease.Concede(now)
+	case tie.Pending == 0:
+		k.tieBreak = &tieBreak{round: tie.Round + 1, due: true, refreshes: tie.Stale, refusal: a.failureLocked(ErrTaken)}
+		time.AfterFunc(delay, func() { k.step(k.askAgainLocked) })
+	case tie.Lists.Quorum(tie.Granted | a.votedLocked(VoteRefused)):
+		a.abandonSlowNodesLocked()
+	}
+}
+
+// tieTimeouts is after how many node timeouts an attempt begins no further round. The first of them
+// may go to a node that hangs.
+const tieTimeouts = 2
+
+// refusedBeforeLocked reports whether one of the refusals arrived before some time.
+func (r *request) refusedBeforeLocked(at time.Duration) bool {
+	return slices.ContainsFunc(r.refusals, func(n nodeRefusal) bool { return r.began+r.votes.took[n.node] < at })
+}
+
+// askAgainLocked repeats the attempt's command on the nodes that have refused it.
+func (k *Lock) askAgainLocked(now time.Duration) {
+	k.tieBreak.due = false
+	if !k.lease.Blocked(now) {
+		return
+	}
+	a := k.attempt
+	c := k.lease.AskAgain(a.votedLocked(VoteRefused))
+	a.presume(^c.To, ballot{vote: VotePending})
+	a.refusals = slices.DeleteFunc(a.refusals, func(r nodeRefusal) bool { return c.To.Has(r.node) })
+	a.spared &^= c.To
+	a.repeated |= c.To
+	a.script, _ = k.scriptLocked(c)
+	k.dispatchLocked(now, a, c)
+}
+
+// openTieLocked returns the miss of a caller that cannot wait for the end of the tie-break, or nil if
+// there is none. Its attempt has been refused, whatever a further round would show.
+func (k *Lock) openTieLocked(now time.Duration) *miss {
+	switch {
+	case !k.lease.Contends || k.lease.Phase != lease.Acquiring:
+		return nil
+	case k.tieBreak != nil:
+		return k.tieBreak.refusal
+	case k.lease.Blocked(now) && !k.attempt.awaitsOtherListLocked(), k.attempt.abandons:
+		return k.attempt.failureLocked(ErrTaken)
+	}
+	return nil
+}
+
+// rivalsLocked returns whom the refusals have named.
+func (r *request) rivalsLocked() []lease.Rival {
+	rivals := make([]lease.Rival, len(r.refusals))
+	for i, refusal := range r.refusals {
+		rivals[i] = lease.Rival{Node: refusal.node, ID: refusal.ID, Mark: token.MarkIn(refusal.Mark), Rank: r.lock.rankOf(refusal.Acquired)}
+	}
+	return rivals
+}
+
+// rankOf compares a rival with this attempt. Readers outrank all writers, because a refusal does not
+// tell one reader from another. Writers are in the order of their tokens, which is random.
+func (k *Lock) rankOf(rival scripts.Acquired) lease.Rank {
+	switch {
+	case rival.Shared:
+		return lease.Higher
+	case rival.Foreign, rival.Barred, k.locker.unyielding.has(rival.ID):
+		return lease.Unranked
+	case k.config.Shared, rival.ID < k.Token():
+		return lease.Lower
+	}
+	return lease.Higher
+}
+
+func (k *Lock) longestRoundTrip() (longest time.Duration) {
+	for _, route := range k.routes {
+		longest = max(longest, route.Stat().RoundTrip)
+	}
+	return longest
+}
+
+// unyieldingRivals are those that have outlasted a whole tie-break: holders whose other nodes are out
+// of reach, and contenders that have died. Later attempts do not wait for them. A stream of tries
+// would otherwise occupy the free nodes, which such a holder needs to keep its lock.
+type unyieldingRivals struct {
+	mu  sync.Mutex // guards ids
+	ids map[string]bool
+}
+
+// maxUnyielding bounds the memory. A rival that is forgotten only costs another tie-break.
+const maxUnyielding = 1 << 12
+
+func (u *unyieldingRivals) add(rivals []lease.Rival) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.ids == nil || len(u.ids) >= maxUnyielding {
+		u.ids = map[string]bool{}
+	}
+	for _, rival := range rivals {
+		u.ids[rival.ID] = true
+	}
+}
+
+func (u *unyieldingRivals) has(id string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.ids[id]
+}

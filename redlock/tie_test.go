@@ -1,0 +1,140 @@
+package redlock_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+// These tokens rank below and above those that a Locker draws.
+var (
+	lowest  = strings.Repeat("-", 21) + "A.low"
+	highest = strings.Repeat("z", 21) + "A.high"
+)
+
+// tied returns a Locker whose try is granted node 0, and finds a rival's key on node 1. Node 2 is down.
+func tied(t *testing.T, rival string, lasts time.Duration, opts ...redlock.Option) (*redlocktest.Cluster, *redlock.Locker) {
+	t.Helper()
+	c := newCluster(t, 3)
+	l := newLocker(t, c, opts...)
+	c.Node(2).Stop()
+	c.Node(1).Set(job, rival, lasts)
+	synctest.Wait()
+	return c, l
+}
+
+// refusedTry returns how long a try has taken that must be refused with this text.
+func refusedTry(t *testing.T, l *redlock.Locker, text string) time.Duration {
+	t.Helper()
+	return took(func() {
+		_, err := l.TryAcquire(t.Context(), job)
+		requireOutcome(t, err, redlock.ErrTaken)
+		require.ErrorContains(t, err, text)
+	})
+}
+
+func TestATryOutlastsALowerRivalInOneAttempt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var attempts attemptCounter
+		_, l := tied(t, lowest, 100*time.Millisecond, redlock.WithObserver(&attempts))
+		attempts.Store(0)
+		began := time.Now()
+		k := acquired(t, l, job)
+		require.EqualValues(t, 1, attempts.Load())
+		require.Equal(t, validFor(redlock.DefaultTTL)-time.Since(began), k.Validity())
+	})
+}
+
+func TestATryConcedesAtOnceToAHigherRivalOrAnotherLibrary(t *testing.T) {
+	for _, rival := range []string{highest, "!foreign"} {
+		synctest.Test(t, func(t *testing.T) {
+			_, l := tied(t, rival, time.Hour)
+			require.Zero(t, refusedTry(t, l, "is held or wanted by"))
+		})
+	}
+}
+
+func TestARivalThatNeverConcedesCostsOneBoundedTieBreak(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, l := tied(t, lowest, time.Hour)
+		before := calls(c)
+		require.Less(t, refusedTry(t, l, "is held or wanted by low"), 160*time.Millisecond)
+		require.Equal(t, []int{before[0] + 2, before[1] + 7, before[2]}, calls(c))
+		require.Empty(t, c.Node(0).Keys())
+		require.Zero(t, refusedTry(t, l, "is held or wanted by low"))
+	})
+}
+
+func TestATieBreakOnASlowNodeEndsWithinThreeTimeouts(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, l := tied(t, lowest, time.Hour)
+		c.Node(1).SetReplyDelay(redlock.DefaultNodeTimeout * 4 / 5)
+		require.Less(t, refusedTry(t, l, "is held or wanted by low"), 3*redlock.DefaultNodeTimeout)
+	})
+}
+
+func TestAHolderRefusesATryAtOnceBesideAHungNode(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 5)
+		l := newLocker(t, c)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, lowest, time.Hour) })
+		c.Node(4).Hang()
+		require.Zero(t, refusedTry(t, l, "is held by low"))
+	})
+}
+
+func TestRefusalsForDifferentTokensShowNoHolder(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		foreign(c, 0, 1, 2)
+		require.Zero(t, refusedTry(t, newLocker(t, c), "is held or wanted by"))
+	})
+}
+
+func TestATryWhoseContextEndsInATieBreakWasRefused(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		_, l := tied(t, lowest, time.Hour)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err := l.TryAcquire(ctx, job)
+		requireOutcome(t, err, redlock.ErrTaken)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	})
+}
+
+func TestATryDoesNotConcedeToARivalThatLeftWhileANodeHung(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.Node(1).Set(job, highest, redlock.DefaultNodeTimeout/2)
+		c.Node(2).Hang()
+		acquired(t, coldLocker(t, c), job)
+	})
+}
+
+func TestOneOfTwoTriesWinsBesideTheKeyOfADeadRival(t *testing.T) {
+	for _, dead := range []string{lowest, highest} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			first, second := newLocker(t, c), newLocker(t, c)
+			c.Node(0).Set(job, dead, time.Hour)
+			c.Node(1).Set(job, lowest[1:21]+"0A.gone", time.Millisecond) // It leaves this node to the second try.
+			won := make(chan bool)
+			for _, l := range []*redlock.Locker{first, second} {
+				go func() {
+					_, err := l.TryAcquire(t.Context(), job)
+					won <- err == nil
+				}()
+				time.Sleep(2 * time.Millisecond)
+			}
+			one, other := <-won, <-won
+			require.NotEqual(t, one, other)
+		})
+	}
+}
