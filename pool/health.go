@@ -13,7 +13,7 @@ const (
 	Idle       State = iota // has no connection, and opens one with the next call
 	Connecting              // calls wait for the connection
 	Up                      // calls are sent
-	Suspect                 // does not reply, or not in time: acquisitions fail at once
+	Suspect                 // does not reply, or not in time: gets no acquisitions
 	Closed
 )
 
@@ -29,7 +29,7 @@ type ChangeKind string
 
 // Failed and Connected alternate. Quarantined may come at any time.
 const (
-	Failed      ChangeKind = "failed"      // acquisitions fail at once from now on
+	Failed      ChangeKind = "failed"      // gets no acquisitions from now on
 	Connected   ChangeKind = "connected"   // has a new connection, or replies in time again
 	Quarantined ChangeKind = "quarantined" // a guard keeps it from granting
 )

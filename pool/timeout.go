@@ -71,13 +71,14 @@ func (c *Call) expire(results *deliveries, cause error) {
 }
 
 // mayFollowLocked reports whether c may be queued although the node is suspect. Behind late replies,
-// an acquisition may not, nor a call whose receiver takes no late reply.
+// that needs a receiver which takes late replies. An acquisition only waits for an indispensable node,
+// and is not sent until that node has caught up.
 func (p *Pool) mayFollowLocked(c *Call) bool {
 	if p.link == nil {
 		return p.mayWaitLocked(c)
 	}
 	_, waits := c.To.(LateReceiver)
-	return waits && !c.acquires()
+	return waits && (!c.acquires() || guide.Of(&p.config).Indispensable)
 }
 
 // mayWaitLocked reports whether an unsent call stays queued beyond its timeout, because the proof that
@@ -216,7 +217,9 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 		if p.state == Up {
 			p.setHealthLocked(cause)
 			p.window.shrink(now, p.flight.len())
-			due = append(due, p.waiting[acquisitions].take()...)
+			if !guide.Of(&p.config).Indispensable {
+				due = append(due, p.waiting[acquisitions].take()...)
+			}
 		}
 	}
 	results.add(Result{Err: cause}, due...)

@@ -50,6 +50,9 @@ func (p *Pool) sendableLocked(l *link) bool {
 		p.waiting[resends].push(c)
 	}
 	for next := p.waiting.peek(); next != nil; next = p.waiting.peek() {
+		if l.late > 0 && p.waiting[resends].len()+p.waiting[upkeep].len() == 0 {
+			return false // A node that is behind gets no new acquisition.
+		}
 		permit := p.permitLocked(l, next)
 		if permit != follow.Unproven || p.waiting[resends].len()+p.waiting[upkeep].len() == 0 {
 			return permit == follow.Send && p.flight.len() < p.window.room(&p.waiting)
@@ -205,11 +208,15 @@ func (p *Pool) refusedLocked(c *Call) error {
 		return errSeveralNames
 	case p.quarantineEnd > 0 && p.config.Clock.Elapsed() < p.quarantineEnd:
 		return &refusal.RestartedError{Left: max(p.quarantineEnd-p.config.Clock.Elapsed(), 1)}
-	case c.acquires() && p.window.crowded && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2:
+	case c.acquires() && p.shedsLoadLocked() && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2:
 		return ErrOverloaded // the reply would be late
 	}
 	return nil
 }
+
+// shedsLoadLocked reports whether acquisitions with little time left make room for others. The few that
+// have queued up during a stall need not.
+func (p *Pool) shedsLoadLocked() bool { return p.window.crowded && p.waiting.len() >= slowWindow }
 
 // encode returns the command for a call. The arguments are valid until the next call of encode.
 func (l *link) encode(c *Call) (command string, args []any) {

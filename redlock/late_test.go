@@ -1,10 +1,12 @@
 package redlock_test
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock"
@@ -107,4 +109,27 @@ func TestADueRenewalIsSentAfterTheMachineSlept(t *testing.T) {
 		synctest.Wait()
 		require.True(t, isDone(done))
 	})
+}
+
+func TestATryHasItsWholeTimeoutWhileTheOnlyNodeStalls(t *testing.T) {
+	for _, guard := range []time.Duration{0, redlock.DefaultTTL} {
+		synctest.Test(t, func(t *testing.T) {
+			const stall = 1200 * time.Millisecond
+			c := newCluster(t, 1)
+			l := coldLocker(t, c, redlock.WithFailoverGuard(guard))
+			_, err := l.Acquire(t.Context(), job)
+			require.NoError(t, err)
+			c.Node(0).Hang()
+			time.AfterFunc(stall, c.Node(0).Resume)
+			var tries sync.WaitGroup
+			for start := 10 * time.Millisecond; start < stall; start += 50 * time.Millisecond {
+				tries.Go(func() {
+					time.Sleep(start)
+					_, err := l.TryAcquire(t.Context(), start.String())
+					assert.Equal(t, start+redlock.DefaultNodeTimeout > stall, err == nil, "after %v: %v", start, err)
+				})
+			}
+			tries.Wait()
+		})
+	}
 }

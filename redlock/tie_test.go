@@ -124,7 +124,7 @@ func TestOneOfTwoTriesWinsBesideTheKeyOfADeadRival(t *testing.T) {
 			c := newCluster(t, 3)
 			first, second := newLocker(t, c), newLocker(t, c)
 			c.Node(0).Set(job, dead, time.Hour)
-			c.Node(1).Set(job, lowest[1:21]+"0A.gone", time.Millisecond) // It leaves this node to the second try.
+			c.Node(1).Set(job, "----------0"+lowest[11:], time.Millisecond) // It leaves this node to the second try.
 			won := make(chan bool)
 			for _, l := range []*redlock.Locker{first, second} {
 				go func() {

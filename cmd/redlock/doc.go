@@ -54,8 +54,8 @@
 //   - --once takes one name, and no --try, --min-hold, --outage-tolerance, --shared or --permits.
 //   - --shared takes one name, and no --fence, --min-hold or --permits.
 //   - --permits takes one name, and no --min-hold. REDLOCK_NAME says which permit the program has.
-//     The lock NAME itself is unrelated to its permits. With --try, runs that start together can
-//     fail although a permit is free.
+//     The lock NAME itself is unrelated to its permits. With --try, one of the runs that start together
+//     gets a permit, but others can fail although more are free.
 //   - --grace is at most half of --ttl.
 //
 // On a Redis Cluster, several names need a common hash tag. A hash tag also lets --permits look for

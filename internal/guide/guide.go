@@ -28,6 +28,9 @@ type Guide struct {
 	// Target is set if the address is only a name for people. It is equal for two configurations only
 	// if they lead to the same server, such as those of one client that dials by itself.
 	Target string
+	// Indispensable says that there is no quorum without this node. While its replies are late, an
+	// acquisition then gains nothing by failing at once, and so it waits until its own timeout.
+	Indispensable bool
 }
 
 // Destination is where a connection should lead.
