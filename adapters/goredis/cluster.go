@@ -81,9 +81,6 @@ func (m *members) options(addr string) (*redis.Options, error) {
 	}
 	setNewerOption(o, authEmptyPassword, newerOption[bool](c, authEmptyPassword))
 	if !m.differ() {
-		if o.Dialer == nil {
-			o.Dialer = redis.NewDialer(o)
-		}
 		return o, nil
 	}
 	// A function that returns the same client twice shares it with the program, so it must stay open.

@@ -107,7 +107,7 @@ func listedSentinels(addrs []string) (map[string]string, error) {
 func masterOptions(f *redis.FailoverOptions, listed map[string]string) *redis.Options {
 	dial := f.Dialer
 	if dial == nil {
-		dial = (&net.Dialer{Timeout: max(f.DialTimeout, 0)}).DialContext
+		dial = defaultDialer(f.DialTimeout, nil)
 	}
 	o := &redis.Options{
 		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {

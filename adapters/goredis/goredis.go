@@ -36,14 +36,10 @@
 package goredis
 
 import (
-	"context"
-	"crypto/tls"
 	"fmt"
-	"net"
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -109,32 +105,6 @@ func config(o *redis.Options, addr string, number int) pool.Config {
 	}
 	allowEmptyPassword(&node, o)
 	return node
-}
-
-// keepAlive finds a dead connection within 30 seconds. go-redis sends its first probe after 30 seconds
-// or five minutes, depending on its version.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
-
-// dialer is that of the client. The endpoint own stands for the client's address; any other is a
-// member of its cluster.
-func dialer(o *redis.Options, own string) pool.DialFunc {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if addr == own {
-			network, addr = o.Network, o.Addr
-		}
-		conn, err := o.Dialer(ctx, network, addr)
-		if err != nil {
-			return nil, err // conn may be a nil *tls.Conn
-		}
-		below := conn
-		if encrypted, ok := conn.(*tls.Conn); ok {
-			below = encrypted.NetConn()
-		}
-		if tcp, ok := below.(*net.TCPConn); ok {
-			_ = tcp.SetKeepAliveConfig(keepAlive) // not every system has all of it
-		}
-		return conn, nil
-	}
 }
 
 // address returns the address of a client, without credentials.

@@ -5,12 +5,14 @@ package compat
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/guide"
 	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/lookup"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/pool"
@@ -144,6 +146,9 @@ func SetSentinelAccess(node *pool.Config, access Access) {
 func SetTarget[Client any](node *pool.Config, client *Client) {
 	guide.Of(node).Target = fmt.Sprintf("%p", client)
 }
+
+// Resolver returns the resolver for one dial, which then waits for no other lookup.
+func Resolver() *net.Resolver { return lookup.Resolver() }
 
 // Secret is a text that no printer shows.
 type Secret = secret.Text

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
 	"github.com/redquorum/go-redlock/internal/follow"
 	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/lookup"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
@@ -48,7 +48,7 @@ func newGroup(c pool.Config, name string, sentinels []pool.Config) (Node, error)
 	}
 	g.view = topology.NewGroup(g.listed, c.FailoverGuard > 0, c.Timeout/4)
 	if c.Dial == nil {
-		c.Dial = new(net.Dialer).DialContext
+		c.Dial = lookup.Dial
 	}
 	guide.Of(&c).Locate = g.locate
 	var err error

@@ -229,7 +229,8 @@ func (c *crew) clockFinding() Finding {
 	return f
 }
 
-// A held lock survives an outage of N if its TTL is 2.5 × N plus a second; see docs/guide.md.
+// At best, a held lock survives an outage of N if its TTL is 2.5 × N plus a second. The guide's formula
+// adds a margin for lost packets.
 func ttlToSurvive(outage time.Duration) time.Duration { return outage*5/2 + time.Second }
 func survivedOutage(ttl time.Duration) time.Duration  { return max(ttl-time.Second, 0) * 2 / 5 }
 
