@@ -291,10 +291,7 @@ func TestExtendOfALockThatAMajorityLostIsTaken(t *testing.T) {
 func requireExpiredAndTaken(t *testing.T, err error, nodes []int) {
 	t.Helper()
 	require.ErrorIs(t, err, redsync.ErrLockAlreadyExpired)
-	var taken *redsync.ErrTaken
-	require.ErrorAs(t, err, &taken)
-	require.Same(t, taken, err, "programs assert the type")
-	require.Equal(t, nodes, taken.Nodes)
+	require.Equal(t, &redsync.ErrTaken{Nodes: nodes}, err)
 }
 
 func TestUnlockOfALockThatHasEndedSaysSo(t *testing.T) {

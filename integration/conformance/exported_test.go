@@ -1,11 +1,15 @@
 package conformance_test
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	theirs "github.com/go-redsync/redsync/v4"
 	"github.com/stretchr/testify/require"
+
+	ours "github.com/redquorum/go-redlock/adapters/redsync"
 )
 
 // changed are what redsync exports and we do not, or not in that form.
@@ -22,6 +26,17 @@ func TestEverythingThatRedsyncExportsIsThere(t *testing.T) {
 			missing := slices.DeleteFunc(exported(t, theirModule+path), func(line string) bool { return slices.Contains(ours, line) })
 			require.Equal(t, changed[path], missing)
 		})
+	}
+}
+
+// Even an unexported field would break literals, conversions and comparisons.
+func TestTheErrorsHaveExactlyTheFieldsOfRedsyncs(t *testing.T) {
+	for our, their := range map[reflect.Type]reflect.Type{
+		reflect.TypeFor[ours.ErrTaken]():     reflect.TypeFor[theirs.ErrTaken](),
+		reflect.TypeFor[ours.ErrNodeTaken](): reflect.TypeFor[theirs.ErrNodeTaken](),
+		reflect.TypeFor[ours.RedisError]():   reflect.TypeFor[theirs.RedisError](),
+	} {
+		require.True(t, our.ConvertibleTo(their), our.Name())
 	}
 }
 
