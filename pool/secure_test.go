@@ -286,6 +286,9 @@ func TestLaterConnectionsResumeTheSessionUnlessTheConfigurationDecides(t *testin
 		"by default":      {func(*tls.Config) {}, true},
 		"without tickets": {func(c *tls.Config) { c.SessionTicketsDisabled = true }, false},
 		"its own cache":   {func(c *tls.Config) { c.ClientSessionCache = forgetfulCache{} }, false},
+		"its own certificate may change": {func(c *tls.Config) {
+			c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return new(tls.Certificate), nil }
+		}, false},
 		"it must see each certificate": {func(c *tls.Config) {
 			c.VerifyPeerCertificate = func([][]byte, [][]*x509.Certificate) error { return nil }
 		}, false},

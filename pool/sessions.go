@@ -12,10 +12,10 @@ type tlsSessions struct {
 	abandoned atomic.Bool
 }
 
-// newTLSSessions returns nil if the configuration decides by itself. VerifyPeerCertificate is not called
-// for a resumed session, so a program that has set it gets full handshakes.
+// newTLSSessions returns nil if the configuration decides by itself. A resumed session calls neither
+// VerifyPeerCertificate nor GetClientCertificate, so a program that has set one gets full handshakes.
 func newTLSSessions(c *tls.Config) *tlsSessions {
-	if c == nil || c.ClientSessionCache != nil || c.SessionTicketsDisabled || c.VerifyPeerCertificate != nil {
+	if c == nil || c.ClientSessionCache != nil || c.SessionTicketsDisabled || c.VerifyPeerCertificate != nil || c.GetClientCertificate != nil {
 		return nil
 	}
 	const serverNames = 4 // Sentinels can lead a pool to several.
