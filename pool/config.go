@@ -51,7 +51,7 @@ type Config struct {
 	Dial DialFunc
 	// TLS encrypts every TCP connection. The server name defaults to the host of the address.
 	// VerifyConnection is told that name even if it is an IP address. Sessions are resumed, unless
-	// ClientSessionCache, SessionTicketsDisabled or VerifyPeerCertificate is set.
+	// ClientSessionCache, SessionTicketsDisabled, VerifyPeerCertificate or GetClientCertificate is set.
 	TLS *tls.Config
 	// Credentials is asked each time a connection opens, and replaces the user and password of the address. If the
 	// node refuses them, it is asked again at the next attempt to connect, so this counts as a failure that passes.
@@ -79,7 +79,8 @@ type Config struct {
 	// clocks whose rates differ by up to 20 %. Linux allows less between two clocks.
 	//
 	// The guard relies on the uptime in INFO, which Redis computes by its wall clock. If that is set forward between
-	// a restart and the first connection, the guard does not see the restart.
+	// a restart and the first connection, the guard does not see the restart. It sees a takeover only if the old
+	// server has replied, or closed the connection, after the new one started.
 	RestartGuard time.Duration
 	// FailoverGuard is the argument of redlock.WithFailoverGuard, or 0. KeyPrefix names its marker key.
 	FailoverGuard time.Duration

@@ -166,6 +166,13 @@ func (g lateGrant) Deliver(node int, verification Result) {
 	g.to.Deliver(node, result)
 }
 
+// heardLocked notes that the server of l was running at some time, unless a proxy may have replaced it.
+func (p *Pool) heardLocked(l *link, at time.Duration) {
+	if !l.mayBeNew {
+		p.heardAt = at
+	}
+}
+
 // identifyLocked stores the identity of the node, and puts it in quarantine if it may have lost locks.
 func (p *Pool) identifyLocked(l *link) {
 	last, id := p.identity, l.identity // under the guard, a node without an identity is not used

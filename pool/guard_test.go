@@ -481,3 +481,42 @@ func TestACallWaitsForAProofThatIsAsSlowAsUsual(t *testing.T) {
 		time.Sleep(time.Second) // for the last connection
 	})
 }
+
+// The second server has started while the pool was quiet, and has run for longer than the guard.
+func TestAQuietPoolPausesOnlyIfItsServerHasOutlivedTheStartOfTheNext(t *testing.T) {
+	t.Parallel()
+	for end, want := range map[string]error{"closes": pool.ErrRestarted, "is demoted": pool.ErrRestarted, "vanishes": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			var over, moved atomic.Bool
+			f := serve(t, &fake{
+				info: func(int) string {
+					if moved.Load() {
+						return info("two", 5)
+					}
+					return info("one", 1_000_000)
+				},
+				handle: func(n int, _ net.Conn, _ []string) string {
+					moved.Store(over.Load())
+					switch {
+					case n > 1 || !over.Load():
+						return ":0\r\n"
+					case end == "is demoted":
+						return "-READONLY\r\n"
+					}
+					return ""
+				},
+			})
+			r := f.rig(t, withRestartGuard(2*time.Second))
+			r.mustCall(t, renew())
+			time.Sleep(8 * time.Second)
+			over.Store(true)
+			if end == "closes" {
+				moved.Store(true)
+				require.NoError(t, f.conn().Close())
+				synctest.Wait()
+			}
+			r.mustCall(t, renew())
+			require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, want, end)
+		})
+	}
+}

@@ -54,12 +54,14 @@ func (p *Pool) replied(l *link, result Result) bool {
 		kind := refusal.Of(result.Err)
 		p.noteRedirect(kind)
 		l.mayBeNew = l.mayBeNew || kind == refusal.Busy || kind == refusal.NoScript
+		if kind == refusal.ReadOnly { // Other errors may be those of a proxy.
+			p.heardLocked(l, c.sent)
+		}
 		retried = p.retryRefusedLocked(l, c, kind)
 		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
 	} else {
-		if l.accepted = true; !l.mayBeNew {
-			p.heardAt = c.sent
-		}
+		l.accepted = true
+		p.heardLocked(l, c.sent)
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
 			p.wasMaster = true
 			retried = p.verifyLateGrantLocked(&c, result)

@@ -196,9 +196,10 @@ func WithNodeTimeout(d time.Duration) Option {
 // If it leaves too few nodes for a quorum, Acquire and Do give up after [WithOutageTolerance], unless
 // they have [WithWaitForGuard].
 //
-// It misses FLUSHALL, a failover before this process connected, and a failover and back. Behind a proxy
-// that keeps the connection, it can miss a restart; docs/guarantees.md says when. [WithFailoverGuard]
-// covers all of these.
+// It misses FLUSHALL, a failover before this process connected, and a failover and back. It also misses
+// a failover if this process has had neither a reply nor a close from the old master since the new one
+// started, as when a quiet process's server vanishes. Behind a proxy that keeps the connection, it can
+// miss a restart; docs/guarantees.md says when. [WithFailoverGuard] covers all of these.
 func WithRestartGuard(maxTTL time.Duration) Option {
 	return config.Func(func(c *config.Locker) { c.Node.RestartGuard = maxTTL })
 }
@@ -303,8 +304,8 @@ func WithCredentials(f pool.CredentialsFunc) Option {
 // WithTLSConfig encrypts the connections to all nodes but unix sockets. Default: none, and TLS for rediss:// only. An
 // address that asks for no encryption (redis://) is refused together with it.
 //
-// Connections resume TLS sessions, unless the configuration has a ClientSessionCache of its own, SessionTicketsDisabled
-// or VerifyPeerCertificate.
+// Connections resume TLS sessions, unless the configuration has a ClientSessionCache of its own, SessionTicketsDisabled,
+// VerifyPeerCertificate or GetClientCertificate.
 func WithTLSConfig(t *tls.Config) Option {
 	return config.Func(func(c *config.Locker) {
 		c.RefuseIf(t == nil, "WithTLSConfig(nil): no configuration")

@@ -470,3 +470,13 @@ func TestTheReleaseOfABareQuorumWaitsForASlowNodeButNotForAHungOne(t *testing.T)
 		})
 	}
 }
+
+func TestReleaseWaitsForASlowNodeOnceAnotherHasLostTheKey(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		k := acquired(t, newLocker(t, c), job)
+		foreign(c, 1, 2)
+		c.Node(2).SetReplyDelay(redlock.DefaultNodeTimeout / 2)
+		requireOutcome(t, k.Release(t.Context()), redlock.ErrLost)
+	})
+}

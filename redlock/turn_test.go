@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 // countTurns lets the lockers compete for the time of so many holds, and returns the turns of each.
@@ -111,18 +112,57 @@ func TestAQuietWaiterKeepsItsTurnWhileItVerifiesTheServer(t *testing.T) {
 		release(t, acquired(t, busy, "other"))
 		release(t, held)
 		rival := wait(t.Context(), busy)
-		turn := requireGrant(t, waiter, time.Now(), 25*time.Millisecond)
-		synctest.Wait() // The rival has just connected, too. If it joined after the release, it would sleep through the claim.
-		release(t, turn)
-		release(t, requireGrant(t, rival, time.Now(), 0))
+		release(t, requireGrant(t, waiter, time.Now(), 25*time.Millisecond))
+		release(t, requireGrant(t, rival, time.Now(), 25*time.Millisecond))
 	})
+}
+
+// The waiter is slow to connect, so its claim is long.
+func TestAFreeLockIsNotKeptForAWaiterThatHasHadIt(t *testing.T) {
+	type acquire func(context.Context, *redlock.Locker) (*redlock.Lock, error)
+	write := func(ctx context.Context, l *redlock.Locker) (*redlock.Lock, error) { return l.Acquire(ctx, job) }
+	read := func(ctx context.Context, l *redlock.Locker) (*redlock.Lock, error) {
+		return l.Acquire(ctx, job, redlock.WithShared(true))
+	}
+	permit := func(ctx context.Context, l *redlock.Locker) (*redlock.Lock, error) {
+		return semaphore.Acquire(ctx, l, job, 1)
+	}
+	for name, test := range map[string]struct{ holder, waiter acquire }{
+		"writers": {write, write}, "a reader waits": {write, read}, "a reader holds": {read, write}, "a permit": {permit, permit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				tap := newWiretap(c)
+				tap.OnDial(func(string) error { time.Sleep(100 * time.Millisecond); return nil })
+				near, slow := guardedLocker(t, c), guardedLocker(t, c, redlock.WithDialer(tap.Dial))
+				for range 2 { // The second time, both have their subscriptions.
+					held, err := test.holder(t.Context(), near)
+					require.NoError(t, err)
+					waiter := make(chan grant)
+					go func() {
+						k, err := test.waiter(t.Context(), slow)
+						waiter <- grant{k, time.Now(), err}
+					}()
+					time.Sleep(2 * time.Second)
+					release(t, acquired(t, slow, "other")) // With this proof it needs none of its claim.
+					release(t, held)
+					release(t, requireGrant(t, waiter, time.Now(), 25*time.Millisecond))
+
+					require.Less(t, took(func() { held, err = test.holder(t.Context(), near) }), 25*time.Millisecond)
+					require.NoError(t, err)
+					release(t, held)
+				}
+			})
+		})
+	}
 }
 
 func TestAProcessThatNoLongerWaitsEndsItsSubscription(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		holder, l := newLocker(t, c), newLocker(t, c)
-		for _, pause := range []time.Duration{time.Second, time.Minute, time.Minute} {
+		for _, pause := range []time.Duration{time.Second, 15 * time.Second, 15 * time.Second} {
 			held := acquired(t, holder, job, redlock.WithTTL(time.Hour))
 			waiter := wait(t.Context(), l)
 			time.Sleep(30 * time.Second)

@@ -99,6 +99,9 @@ func (w *lockWait) leave(k *Lock) {
 	l, won := w.locker, k != nil
 	if q := w.waiter; q != nil {
 		q.Leave(won, w.met)
+		if won && !w.config.Shared { // A reader replaces its claim when it admits the others.
+			k.claimant = q.Process()
+		}
 		if w.met && won {
 			k.waited, k.waitedFor = max(k.attempt.began-w.asked, 1), q.Key()
 		}

@@ -148,6 +148,13 @@ func (c *Call) CallingNext(waited, timeout time.Duration) *Call {
 	return calling
 }
 
+// EndClaim makes a [Release] that is [Call.CallingNext] end the claim of a process, if no waiter is
+// called in its place.
+func (c *Call) EndClaim(process string) {
+	c.Args = slices.Clip(append(c.Args, process))
+	c.Size += len(process)
+}
+
 // Confirm raises the counters to fencing.Least, if all keys hold the token and the node has not voted for as much before.
 func Confirm(keys []string, token string, fencing Fencing) *Call {
 	return newCall(confirm, fencing.keys(keys), token, fencing.Least, fencing.TTL.Milliseconds())
