@@ -217,12 +217,12 @@ func TestAConnectionThatIsClosedForBeingIdleDoesNotMakeTheNodeSuspect(t *testing
 		}})
 		r := f.rig(t)
 		r.mustCall(t, acquire("key", "token"))
-		for range 3500 {
+		for range 5000 {
 			time.Sleep(3 * time.Millisecond)
 			quiet()
 			require.Equal(t, pool.Up, r.Stat().State)
 		}
-		assert.Equal(t, 4, r.Stat().Connects)
+		assert.Equal(t, 6, r.Stat().Connects)
 		r.mustCall(t, acquire("key", "token"))
 	})
 }

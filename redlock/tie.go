@@ -70,7 +70,7 @@ const tieTimeouts = 2
 
 // refusedBeforeLocked reports whether one of the refusals arrived before some time.
 func (r *request) refusedBeforeLocked(at time.Duration) bool {
-	return slices.ContainsFunc(r.refusals, func(n nodeRefusal) bool { return r.began+r.votes.took[n.node] < at })
+	return slices.ContainsFunc(r.refusals, func(n nodeRefusal) bool { return r.began+r.votes[n.node].took < at })
 }
 
 // askAgainLocked repeats the attempt's command on the nodes that have refused it.
