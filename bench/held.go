@@ -7,31 +7,34 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutHeld = `A process with GOMAXPROCS=1 holds and renews the locks on three nodes, with a TTL of 10 s, and is watched for %v.
-Memory is the growth of its live heap. Commands are those of each node, where a renewal counts as four: the script and three
-within it. In the last rows the process may run for only that part of every %v, as under the CPU limit of a container.`
+const aboutHeld = `A process with GOMAXPROCS=1 holds and renews the locks, with a TTL of 10 s, and is watched for %v. redsync on rueidis has a
+goroutine for each lock, which extends it after each third of the TTL; their phases are random. Memory is the growth of the live heap and
+the stacks. CPU is a share of one core, summed over the nodes. In the last rows the process may run for only that part of every %v, as under
+the CPU limit of a container.`
 
 // quotaPeriod is the one that Linux has for the CPU limits of containers.
 const quotaPeriod = 100 * time.Millisecond
 
-// holdVariable makes this program the holder. Its value is the number of locks, and then the nodes.
+// holdVariable makes this program the holder. Its value is a [heldCase] in JSON.
 const holdVariable = "REDLOCK_BENCH_HOLD"
 
 // heldCase is a row of the table.
 type heldCase struct {
-	count   int
-	percent int // of a core
+	Nodes   []string
+	Count   int
+	Percent int // of a core
+	Redsync bool
 }
 
 // heldReport is what the holder prints at the end.
@@ -42,13 +45,23 @@ type heldReport struct {
 }
 
 func manyHeld(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
-	cases, d := []heldCase{{10_000, 100}, {100_000, 100}, {100_000, 10}, {100_000, 5}}, 2*lockTTL
+	one, three := n.healthy[:1], n.healthy[:3]
+	cases := []heldCase{
+		{one, 10_000, 100, false},
+		{one, 10_000, 100, true},
+		{three, 10_000, 100, false},
+		{three, 10_000, 100, true},
+		{three, 100_000, 100, false},
+		{three, 100_000, 10, false},
+		{three, 100_000, 5, false},
+	}
+	d := 2 * lockTTL
 	if quick {
-		cases, d = []heldCase{{1000, 50}}, lockTTL/2
+		cases, d = []heldCase{{three, 1000, 50, false}, {three, 1000, 100, true}}, lockTTL/2
 	}
 	t := table{title: "Many held locks", about: fmt.Sprintf(aboutHeld, d, quotaPeriod)}
 	for _, c := range cases {
-		if err := watchHolder(ctx, &t, n.healthy[:3], c, d); err != nil {
+		if err := watchHolder(ctx, &t, c, d); err != nil {
 			return t, err
 		}
 	}
@@ -56,13 +69,17 @@ func manyHeld(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) 
 }
 
 // watchHolder lets another process hold locks for d, and adds a row to t.
-func watchHolder(ctx context.Context, t *table, addrs []string, c heldCase, d time.Duration) (err error) {
+func watchHolder(ctx context.Context, t *table, c heldCase, d time.Duration) (err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
+	order, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
 	holder := exec.CommandContext(ctx, self)
-	holder.Env = append(os.Environ(), "GOMAXPROCS=1", fmt.Sprintf("%s=%d %s", holdVariable, c.count, strings.Join(addrs, " ")))
+	holder.Env = append(os.Environ(), "GOMAXPROCS=1", holdVariable+"="+string(order))
 	holder.Stderr = os.Stderr
 	input, errIn := holder.StdinPipe()
 	output, errOut := holder.StdoutPipe()
@@ -81,40 +98,49 @@ func watchHolder(ctx context.Context, t *table, addrs []string, c heldCase, d ti
 		return fmt.Errorf("the holder did not get its locks: %w", err)
 	}
 
-	before, errBefore := executed(addrs)
-	errLimit := limitCPU(holder.Process, c.percent, d)
-	after, errAfter := executed(addrs)
+	before, errBefore := readServerWork(c.Nodes)
+	errLimit := limitCPU(holder.Process, c.Percent, d)
+	after, errAfter := readServerWork(c.Nodes)
 	var report heldReport
 	if err := errors.Join(errBefore, errLimit, errAfter, input.Close(), json.NewDecoder(printed).Decode(&report)); err != nil {
 		return err
 	}
-	title := fmt.Sprint(c.count, " locks")
-	if c.percent < 100 {
-		title += fmt.Sprintf(", %d %% of a core", c.percent)
+	title := fmt.Sprintf("%d locks on %d node%s", c.Count, len(c.Nodes), plural(len(c.Nodes)))
+	if c.Redsync {
+		title += ", redsync"
 	}
-	t.set(title, "memory for each", "%.2f kB", report.Heap/float64(c.count)/1000)
-	t.set(title, "CPU used", "%.0f %%", 100*report.CPU.Seconds()/d.Seconds())
-	t.set(title, "commands/s", "%.0f", float64(after-before)/d.Seconds()/float64(len(addrs)))
+	if c.Percent < 100 {
+		title += fmt.Sprintf(", %d %% of a core", c.Percent)
+	}
+	t.set(title, "memory for each", "%.2f kB", report.Heap/float64(c.Count)/1000)
+	t.set(title, "client's CPU", "%.1f %%", 100*report.CPU.Seconds()/d.Seconds())
+	t.set(title, "nodes' CPU", "%.1f %%", 100*(after.cpu-before.cpu)/d.Seconds())
 	t.set(title, "kept", "%d", report.Kept)
 	return nil
 }
 
 // holdMany is the holder. It prints a line when it has the locks, and its report when its input ends.
 func holdMany(ctx context.Context, order string) (err error) {
-	number, addrs, _ := strings.Cut(order, " ")
-	count, err := strconv.Atoi(number)
+	var c heldCase
+	if err := json.Unmarshal([]byte(order), &c); err != nil {
+		return err
+	}
+	open := openedOurs(c.Nodes, redlock.WithAutoRenew(true), redlock.WithOutageTolerance(time.Minute))
+	if c.Redsync {
+		open = openedRedsyncRueidis(c.Nodes)
+	}
+	l, err := open()
 	if err != nil {
 		return err
 	}
-	locker, err := redlock.New(strings.Fields(addrs), redlock.WithTTL(lockTTL), redlock.WithAutoRenew(true), redlock.WithOutageTolerance(time.Minute))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, locker.Close()) }()
-	all := make([]*redlock.Lock, count)
+	defer func() { err = errors.Join(err, l.close()) }()
+	all := make([]keptLock, c.Count)
 	empty := liveHeap()
-	if err := forEach(count, func(i int) (err error) {
-		all[i], err = locker.Acquire(ctx, fmt.Sprint("held-", os.Getpid(), "-", i))
+	if err := forEach(c.Count, func(i int) error {
+		k, err := l.wait(ctx, fmt.Sprint("held-", os.Getpid(), "-", i))
+		if err == nil {
+			all[i] = keep(ctx, k)
+		}
 		return err
 	}); err != nil {
 		return err
@@ -131,10 +157,44 @@ func holdMany(ctx context.Context, order string) (err error) {
 		}
 	}
 	report.Heap = liveHeap() - empty
-	return errors.Join(json.NewEncoder(os.Stdout).Encode(report), forEach(count, func(i int) error {
-		_ = all[i].Release(ctx) // What is lost or unconfirmed ends with its TTL.
+	return errors.Join(json.NewEncoder(os.Stdout).Encode(report), forEach(c.Count, func(i int) error {
+		_ = all[i].release(ctx) // What is lost or unconfirmed ends with its TTL.
 		return nil
 	}))
+}
+
+// A keptLock is renewed until its release. Err says why it was lost.
+type keptLock interface {
+	held
+	Err() error
+}
+
+// extended is the lock of a library that does not renew by itself. Its goroutine ends with the process.
+type extended struct {
+	held
+	lost atomic.Bool
+}
+
+func (e *extended) Err() error {
+	if e.lost.Load() {
+		return errRefused
+	}
+	return nil
+}
+
+func keep(ctx context.Context, k held) keptLock {
+	if kept, ok := k.(keptLock); ok {
+		return kept
+	}
+	e := &extended{held: k}
+	go func() {
+		time.Sleep(rand.N(lockTTL / 3))
+		for e.renew(ctx) == nil {
+			time.Sleep(lockTTL / 3)
+		}
+		e.lost.Store(true)
+	}()
+	return e
 }
 
 // forEach calls do for 0 to n-1, from several goroutines.
@@ -159,7 +219,7 @@ func liveHeap() float64 {
 		var stats runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&stats)
-		readings = append(readings, float64(stats.HeapAlloc))
+		readings = append(readings, float64(stats.HeapAlloc+stats.StackInuse))
 	}
 	return quantile(readings, 0)
 }

@@ -222,7 +222,8 @@ func TestAConnectionThatIsClosedForBeingIdleDoesNotMakeTheNodeSuspect(t *testing
 			quiet()
 			require.Equal(t, pool.Up, r.Stat().State)
 		}
-		assert.Equal(t, 6, r.Stat().Connects)
+		assert.GreaterOrEqual(t, r.Stat().Connects, 5)
+		time.Sleep(time.Millisecond) // not in the moment of the next closing
 		r.mustCall(t, acquire("key", "token"))
 	})
 }

@@ -816,3 +816,34 @@ func TestALockThatExpiredSaysWhyItWasNotRenewed(t *testing.T) {
 		require.ErrorContains(t, k.Err(), "READONLY")
 	})
 }
+
+// instants collects when renewals have ended.
+type instants struct{ sync.Map }
+
+func (i *instants) Observe(_ context.Context, e redlock.Event) {
+	if _, ok := e.(redlock.RenewDone); ok {
+		i.Store(time.Now(), true)
+	}
+}
+
+func TestRenewalsShareTheirWakeUpsAndNoneIsLate(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var renewals instants
+		l := newLocker(t, newCluster(t, 1), redlock.WithObserver(&renewals), redlock.WithAutoRenew(true))
+		locks := make([]*redlock.Lock, 200)
+		for i := range locks {
+			locks[i] = acquired(t, l, fmt.Sprint(job, i))
+		}
+		time.Sleep(redlock.DefaultTTL / 3)
+		synctest.Wait()
+		for _, k := range locks {
+			require.Greater(t, k.Validity(), validFor(redlock.DefaultTTL)-time.Second)
+		}
+		wakeUps := 0
+		for range renewals.Range {
+			wakeUps++
+		}
+		require.Less(t, wakeUps, len(locks)/10)
+		require.Greater(t, wakeUps, 1, "jitter spreads the load")
+	})
+}
