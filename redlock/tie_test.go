@@ -122,7 +122,9 @@ func TestOneOfTwoTriesWinsBesideTheKeyOfADeadRival(t *testing.T) {
 	for _, dead := range []string{lowest, highest} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
+			each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(5 * time.Millisecond) })
 			first, second := newLocker(t, c), newLocker(t, c)
+			time.Sleep(time.Second)
 			c.Node(0).Set(job, dead, time.Hour)
 			c.Node(1).Set(job, "----------0"+lowest[11:], time.Millisecond) // It leaves this node to the second try.
 			won := make(chan bool)
