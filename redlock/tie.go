@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -16,10 +15,9 @@ import (
 
 // tieBreak is the latest round of an attempt that asks again. The lock's mutex guards it.
 type tieBreak struct {
-	round     int   // counts from 1
-	due       bool  // its timer has not fired yet
-	refreshes bool  // the refusals before it were stale
-	refusal   *miss // the votes before it, for a caller whose context ends meanwhile
+	tie     lease.Tie // what has led to it
+	refusal *miss     // the same for a caller whose context ends meanwhile
+	due     bool      // its timer has not fired yet
 }
 
 // breaksTies reports whether the next attempt goes on after split votes. A token that an adapter has
@@ -34,30 +32,32 @@ func (k *Lock) breakTieLocked(now time.Duration) {
 		return
 	}
 	l, a := k.locker, k.attempt
-	last := cmp.Or(k.tieBreak, &tieBreak{})
-	if last.due {
+	last := k.tieBreak
+	if last != nil && last.due {
 		return
 	}
-	roundTrip := k.longestRoundTrip()
+	prompt, roundTrip := a.promptNodesLocked()
 	tie := lease.Tie{
 		Lists:   k.lease.Lists,
 		Granted: a.votedLocked(VoteGranted),
 		Pending: a.votedLocked(VotePending),
 		Rivals:  a.rivalsLocked(),
-		Round:   last.round,
-		// Beside a node that is always slow, every round would be stale, and nobody would concede.
-		Stale: !last.refreshes && a.refusedBeforeLocked(now-roundTrip-replyJitter),
+		Prompt:  prompt,
+		Stale:   a.refusedBeforeLocked(prompt, now-roundTrip-replyJitter),
 	}
-	delay := lease.TieDelay(tie.Round, roundTrip)
+	if last != nil {
+		tie.Follow(last.tie)
+	}
+	delay := tie.Delay(roundTrip)
 	inTime := now+delay-a.began <= min(tieTimeouts*l.config.Node.Timeout, k.usefulFor()/2)
 	switch {
-	case !inTime, tie.Round == lease.TieRounds:
+	case !inTime, tie.Exhausted():
 		l.unyielding.add(tie.Rivals)
 		k.lease.Concede(now)
-	case !tie.GoesOn():
+	case !tie.Hopeful():
 		k.lease.Concede(now)
-	case tie.Pending == 0:
-		k.tieBreak = &tieBreak{round: tie.Round + 1, due: true, refreshes: tie.Stale, refusal: a.failureLocked(ErrTaken)}
+	case tie.Pending&prompt == 0:
+		k.tieBreak = &tieBreak{tie: tie, refusal: a.failureLocked(ErrTaken), due: true}
 		time.AfterFunc(delay, func() { k.step(k.askAgainLocked) })
 	case tie.Lists.Quorum(tie.Granted | a.votedLocked(VoteRefused)):
 		a.abandonSlowNodesLocked()
@@ -68,19 +68,43 @@ func (k *Lock) breakTieLocked(now time.Duration) {
 // may go to a node that hangs.
 const tieTimeouts = 2
 
-// refusedBeforeLocked reports whether one of the refusals arrived before some time.
-func (r *request) refusedBeforeLocked(at time.Duration) bool {
-	return slices.ContainsFunc(r.refusals, func(n nodeRefusal) bool { return r.began+r.votes[n.node].took < at })
+// promptNodesLocked returns the nodes that usually reply about as soon as the fastest quorum that is
+// left, and their longest round trip. A distant minority must not set the pace.
+func (r *request) promptNodesLocked() (prompt lease.Set, longest time.Duration) {
+	k := r.lock
+	working := r.votedLocked(VoteGranted) | r.votedLocked(VoteRefused) | r.votedLocked(VotePending)
+	var roundTrips [lease.MaxNodes]time.Duration
+	for node := range working.All {
+		roundTrips[node] = k.routes[node].Stat().RoundTrip
+	}
+	for node := range working.All {
+		var muchFaster lease.Set
+		for other := range working.All {
+			if known := roundTrips[other]; known > 0 && known+replyJitter < roundTrips[node] {
+				muchFaster |= 1 << other
+			}
+		}
+		if !k.lease.Lists.Quorum(muchFaster) {
+			prompt |= 1 << node
+			longest = max(longest, roundTrips[node])
+		}
+	}
+	return prompt, longest
 }
 
-// askAgainLocked repeats the attempt's command on the nodes that have refused it.
+// refusedBeforeLocked reports whether the refusal of one of the nodes arrived before some time.
+func (r *request) refusedBeforeLocked(nodes lease.Set, at time.Duration) bool {
+	return slices.ContainsFunc(r.refusals, func(n nodeRefusal) bool { return nodes.Has(n.node) && r.began+r.votes[n.node].took < at })
+}
+
+// askAgainLocked repeats the attempt's command on the prompt nodes that have refused it.
 func (k *Lock) askAgainLocked(now time.Duration) {
 	k.tieBreak.due = false
 	if !k.lease.Blocked(now) {
 		return
 	}
 	a := k.attempt
-	c := k.lease.AskAgain(a.votedLocked(VoteRefused))
+	c := k.lease.AskAgain(a.votedLocked(VoteRefused) & k.tieBreak.tie.Prompt)
 	a.presume(^c.To, ballot{vote: VotePending})
 	a.refusals = slices.DeleteFunc(a.refusals, func(r nodeRefusal) bool { return c.To.Has(r.node) })
 	a.spared &^= c.To
@@ -124,13 +148,6 @@ func (k *Lock) rankOf(rival scripts.Acquired) lease.Rank {
 		return lease.Lower
 	}
 	return lease.Higher
-}
-
-func (k *Lock) longestRoundTrip() (longest time.Duration) {
-	for _, route := range k.routes {
-		longest = max(longest, route.Stat().RoundTrip)
-	}
-	return longest
 }
 
 // unyieldingRivals are those that have outlasted a whole tie-break: holders whose other nodes are out

@@ -2,7 +2,9 @@ package redlock_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +20,9 @@ var (
 	lowest  = strings.Repeat("-", 21) + "A.low"
 	highest = strings.Repeat("z", 21) + "A.high"
 )
+
+// low returns one of many tokens that rank almost as low.
+func low(i int) string { return fmt.Sprintf("%s%02d%s", lowest[:10], i, lowest[12:]) }
 
 // tied returns a Locker whose try is granted node 0, and finds a rival's key on node 1. Node 2 is down.
 func tied(t *testing.T, rival string, lasts time.Duration, opts ...redlock.Option) (*redlocktest.Cluster, *redlock.Locker) {
@@ -126,7 +131,7 @@ func TestOneOfTwoTriesWinsBesideTheKeyOfADeadRival(t *testing.T) {
 			first, second := newLocker(t, c), newLocker(t, c)
 			time.Sleep(time.Second)
 			c.Node(0).Set(job, dead, time.Hour)
-			c.Node(1).Set(job, "----------0"+lowest[11:], time.Millisecond) // It leaves this node to the second try.
+			c.Node(1).Set(job, low(0), time.Millisecond) // It leaves this node to the second try.
 			won := make(chan bool)
 			for _, l := range []*redlock.Locker{first, second} {
 				go func() {
@@ -139,4 +144,35 @@ func TestOneOfTwoTriesWinsBesideTheKeyOfADeadRival(t *testing.T) {
 			require.NotEqual(t, one, other)
 		})
 	}
+}
+
+func TestADistantMinorityDoesNotSetThePaceOfATieBreak(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.Node(4).SetReplyDelay(200 * time.Millisecond)
+		l := newLocker(t, c)
+		for range 2 { // The first calls waited for the connection, and were not measured.
+			time.Sleep(time.Second)
+			warm(t, l)
+		}
+		for i := range 3 {
+			c.Node(i).Set(job, low(i), time.Millisecond)
+		}
+		require.Less(t, took(func() { acquired(t, l, job) }), 5*time.Millisecond)
+	})
+}
+
+func TestATryDoesNotKeepTheLockIdleWhileNewcomersPass(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, l := tied(t, lowest, time.Hour)
+		var newcomers sync.WaitGroup
+		defer newcomers.Wait()
+		newcomers.Go(func() {
+			for i := range 100 {
+				c.Node(1).Set(job, low(i), time.Hour)
+				time.Sleep(time.Millisecond)
+			}
+		})
+		require.Less(t, refusedTry(t, l, "is held or wanted by low"), 40*time.Millisecond)
+	})
 }

@@ -1,6 +1,9 @@
 package lease
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file is the tie-break. Simultaneous attempts can split the votes, so that none has a quorum.
 // Each refusal names the token that is in the way, and all clients rank tokens alike. An attempt
@@ -13,8 +16,12 @@ import "time"
 //
 // Exclusion does not depend on any of this: asking again is like an Acquire that arrives late.
 
-// TieRounds is how often an attempt asks again, at most.
-const TieRounds = 6
+// These limit how often an attempt asks again.
+const (
+	maxRounds       = 12
+	maxBackoffs     = 6 // in a row, without meeting a new rival
+	outrankedRounds = 3 // if there is a higher rival
+)
 
 // Rank says how a rival compares with the attempt that it has refused.
 type Rank uint8
@@ -37,12 +44,15 @@ type Rival struct {
 // Holder returns the position of a rival that has the quorum which its own client needs, or -1.
 func (l Lists) Holder(rivals []Rival) int {
 	for i, rival := range rivals {
-		on := nodesOf(rivals, func(other Rival) bool { return other.ID == rival.ID })
-		if l.Won(rival.Mark, on) {
+		if l.Won(rival.Mark, nodesWith(rivals, rival.ID)) {
 			return i
 		}
 	}
 	return -1
+}
+
+func nodesWith(rivals []Rival, id string) Set {
+	return nodesOf(rivals, func(r Rival) bool { return r.ID == id })
 }
 
 func nodesOf(rivals []Rival, which func(Rival) bool) (nodes Set) {
@@ -60,15 +70,33 @@ type Tie struct {
 	Granted Set
 	Pending Set
 	Rivals  []Rival // one for each node that has refused
-	Round   int     // how often the attempt has asked again
-	Stale   bool    // it has waited for a slow node since some of the refusals
+	Prompt  Set     // the nodes that are worth waiting for, and asking again
+	Stale   bool    // the attempt has waited for a slow node since some of the refusals
+
+	round   int // how often the attempt has asked again
+	backoff int // how often it has done so since it last met a new rival
 }
 
-// GoesOn reports whether the attempt asks again, once no vote is pending. Otherwise it concedes.
-func (t Tie) GoesOn() bool {
-	ours := t.Granted | t.Pending
-	lower := nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Lower })
-	higher := nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Higher })
+// Follow says that t is the outcome of asking again after the last tie.
+func (t *Tie) Follow(last Tie) {
+	t.round = last.round + 1
+	// Beside a node that has become slow, every round would be stale, and nobody would concede.
+	t.Stale = t.Stale && !last.Stale
+	// A newcomer shows that the node was free meanwhile. A longer delay would only keep the lock idle.
+	isNew := func(r Rival) bool { return nodesWith(last.Rivals, r.ID) == 0 }
+	if !slices.ContainsFunc(t.Rivals, isNew) {
+		t.backoff = last.backoff + 1
+	}
+}
+
+// Exhausted reports whether the attempt has no rounds left.
+func (t *Tie) Exhausted() bool { return t.round == maxRounds || t.backoff == maxBackoffs }
+
+// Hopeful reports whether the attempt asks again, once the prompt nodes have voted. Otherwise it concedes.
+func (t *Tie) Hopeful() bool {
+	ours := t.Granted | t.Pending&t.Prompt
+	lower := t.Prompt & nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Lower })
+	higher := t.Prompt & nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Higher })
 	switch {
 	case ours == 0: // Nobody can have conceded to this attempt.
 		return false
@@ -76,7 +104,7 @@ func (t Tie) GoesOn() bool {
 		return t.Lists.Quorum(ours | lower | higher)
 	case t.Lists.Holder(t.Rivals) >= 0:
 		return false
-	case higher != 0 && t.Round >= TieRounds/2:
+	case higher != 0 && t.round >= outrankedRounds:
 		// Two attempts can both wait for the key of a lower rival that has died. The higher one needs
 		// rounds to spare when the other gives up.
 		return false
@@ -84,9 +112,9 @@ func (t Tie) GoesOn() bool {
 	return t.Lists.Quorum(ours | lower)
 }
 
-// TieDelay returns how long an attempt waits before it asks again, given the longest round trip to
-// a node. The delays double, and add up to about 160 ms and eight round trips. That outlasts a rival which
-// first waits for a node that hangs.
-func TieDelay(round int, roundTrip time.Duration) time.Duration {
-	return (2500*time.Microsecond + roundTrip/8) << round
+// Delay returns how long the attempt waits before it asks again, given the longest round trip to a
+// prompt node. For the same rivals the delays double, and add up to about 160 ms and eight round trips.
+// That outlasts a rival which first waits for a node that hangs.
+func (t *Tie) Delay(roundTrip time.Duration) time.Duration {
+	return (2500*time.Microsecond + roundTrip/8) << t.backoff
 }
