@@ -197,7 +197,7 @@ func WithNodeTimeout(d time.Duration) Option {
 // they have [WithWaitForGuard].
 //
 // It misses FLUSHALL, a failover before this process connected, and a failover and back. It also misses
-// a failover if this process has had neither a reply nor a close from the old master since the new one
+// a failover if this process has had neither a reply nor an orderly close from the old master since the new one
 // started, as when a quiet process's server vanishes. Behind a proxy that keeps the connection, it can
 // miss a restart; docs/guarantees.md says when. [WithFailoverGuard] covers all of these.
 func WithRestartGuard(maxTTL time.Duration) Option {
@@ -281,8 +281,8 @@ func WithObserver(o Observer) Option {
 // WithDialer sets how connections to nodes are opened: through a tunnel, say. Default: a [net.Dialer]. TLS is added
 // on top where it is asked for. A connection must buffer some 16 KiB of writes, as a socket does; see [pool.Config].
 //
-// Give each dial a new [net.Resolver], as the default does. A shared one makes all retries wait for a
-// lookup that a short outage has lost, and held locks can expire meanwhile.
+// Give each dial a new [net.Resolver]. A shared one makes all retries wait for a
+// lookup that a short outage has lost, and held locks can expire meanwhile. The default repeats such a lookup.
 func WithDialer(dial pool.DialFunc) Option {
 	return config.Func(func(c *config.Locker) {
 		c.RefuseIf(dial == nil, "WithDialer(nil): no dialer")

@@ -15,15 +15,17 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// defaultDialer connects as go-redis does by default, but never waits for the DNS lookup of another dial.
+// defaultDialer connects as go-redis does by default, but repeats a DNS lookup that hangs.
 func defaultDialer(timeout time.Duration, config *tls.Config) pool.DialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		plain := &net.Dialer{Timeout: max(timeout, 0), Resolver: compat.Resolver()}
-		if config == nil {
-			return plain.DialContext(ctx, network, addr)
-		}
-		encrypted := tls.Dialer{NetDialer: plain, Config: config}
-		return encrypted.DialContext(ctx, network, addr)
+		return compat.DialWith(ctx, func(ctx context.Context, plain *net.Dialer) (net.Conn, error) {
+			plain.Timeout = max(timeout, 0)
+			if config == nil {
+				return plain.DialContext(ctx, network, addr)
+			}
+			encrypted := tls.Dialer{NetDialer: plain, Config: config}
+			return encrypted.DialContext(ctx, network, addr)
+		})
 	}
 }
 

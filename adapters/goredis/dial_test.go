@@ -12,7 +12,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/nameserver"
 )
 
-func TestTheDefaultDialerDoesNotJoinALookupThatHangs(t *testing.T) {
+func TestTheDefaultDialerDoesNotWaitForALookupThatHangs(t *testing.T) {
 	nameserver.Stuck(t)
 	for name, connect := range map[string]func(addr string) redis.UniversalClient{
 		"a server": func(addr string) redis.UniversalClient { return redis.NewClient(&redis.Options{Addr: addr}) },

@@ -147,8 +147,10 @@ func SetTarget[Client any](node *pool.Config, client *Client) {
 	guide.Of(node).Target = fmt.Sprintf("%p", client)
 }
 
-// Resolver returns the resolver for one dial, which then waits for no other lookup.
-func Resolver() *net.Resolver { return lookup.Resolver() }
+// DialWith calls dial with the dialer that it must use, and again with another while its DNS lookup hangs.
+func DialWith(ctx context.Context, dial func(context.Context, *net.Dialer) (net.Conn, error)) (net.Conn, error) {
+	return lookup.DialWith(ctx, dial)
+}
 
 // Secret is a text that no printer shows.
 type Secret = secret.Text

@@ -1,33 +1,95 @@
-// Package lookup resolves host names so that a new lookup shares nothing with one that hangs.
+// Package lookup resolves host names so that nobody depends on a lookup that hangs.
 //
 // A [net.Resolver] merges concurrent lookups of a name. If a short outage has lost the query, every
-// retry would wait five seconds for it, which costs held locks. The callers bound the number of
-// lookups, since each belongs to one attempt to connect, or to one question about a connection.
+// retry would wait five seconds for it, which costs held locks. So new lookups begin beside one that is
+// slow, and the first answer counts. The slow one goes on, since its answer may well come first.
 package lookup
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/hedge"
 )
 
-// Resolver returns a resolver for one lookup, with the settings that the program has given to
-// [net.DefaultResolver].
-func Resolver() *net.Resolver {
-	shared := net.DefaultResolver
-	if shared == nil {
-		return new(net.Resolver)
-	}
-	return &net.Resolver{PreferGo: shared.PreferGo, StrictErrors: shared.StrictErrors, Dial: shared.Dial}
-}
+// retryEvery is how often a new lookup of a name begins while none has ended.
+const retryEvery = 500 * time.Millisecond
 
-// Dial is [net.Dialer.DialContext] with a lookup of its own.
+// Dial is like [net.Dialer.DialContext].
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	d := net.Dialer{Resolver: Resolver()}
-	return d.DialContext(ctx, network, address)
+	return DialWith(ctx, func(ctx context.Context, d *net.Dialer) (net.Conn, error) {
+		return d.DialContext(ctx, network, address)
+	})
 }
 
-// NetIP is [net.Resolver.LookupNetIP] with a lookup of its own.
+// DialWith calls dial once for each lookup, with the dialer that it must use.
+func DialWith(ctx context.Context, dial func(context.Context, *net.Dialer) (net.Conn, error)) (net.Conn, error) {
+	var resolved atomic.Bool
+	connecting := func(string, string, syscall.RawConn) error {
+		resolved.Store(true)
+		return nil
+	}
+	discard := func(c net.Conn) { _ = c.Close() } // Nobody has used it.
+	return withRetries(ctx, &resolved, discard, func(ctx context.Context, r *net.Resolver) (net.Conn, error) {
+		return dial(ctx, &net.Dialer{Resolver: r, Control: connecting})
+	})
+}
+
+// NetIP is like [net.Resolver.LookupNetIP].
 func NetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
-	return Resolver().LookupNetIP(ctx, network, host)
+	return withRetries(ctx, new(atomic.Bool), func([]netip.Addr) {}, func(ctx context.Context, r *net.Resolver) ([]netip.Addr, error) {
+		return r.LookupNetIP(ctx, network, host)
+	})
+}
+
+// withRetries calls try with the program's resolver, and then with recent ones until the name is resolved.
+func withRetries[T any](ctx context.Context, resolved *atomic.Bool, discard func(T), try func(context.Context, *net.Resolver) (T, error)) (T, error) {
+	group := hedge.New(ctx, discard)
+	defer group.Close()
+	shared := net.DefaultResolver
+	for r := shared; ; r = recent.like(shared) {
+		if !resolved.Load() {
+			group.Start(func(ctx context.Context) (T, error) { return try(ctx, r) })
+		}
+		value, err := group.Await(retryEvery)
+		// A lookup that has failed must not end a dial whose own lookup has succeeded.
+		goesOn := errors.Is(err, hedge.ErrPending) || err != nil && resolved.Load() && group.Running()
+		if !goesOn {
+			return value, err
+		}
+	}
+}
+
+// recent merges the retries of the whole process. So a name server that is down gets a bounded number
+// of queries for a name, however many dials wait.
+var recent recentResolver
+
+// A recentResolver has no lookup that began more than retryEvery ago.
+type recentResolver struct {
+	mu       sync.Mutex // guards what follows
+	resolver *net.Resolver
+	original *net.Resolver // whose settings it has
+	period   time.Time     // in which it is used
+}
+
+func (r *recentResolver) like(original *net.Resolver) *net.Resolver {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	period := time.Now().Truncate(retryEvery)
+	if r.original == original && r.period.Equal(period) {
+		return r.resolver
+	}
+	r.original = original
+	r.period = period
+	r.resolver = new(net.Resolver)
+	if original != nil {
+		r.resolver = &net.Resolver{PreferGo: original.PreferGo, StrictErrors: original.StrictErrors, Dial: original.Dial}
+	}
+	return r.resolver
 }
