@@ -9,6 +9,7 @@
 // A node that cannot be reached is suspect. Calls to it fail at once, with the cause, until an attempt to connect
 // succeeds; the pauses between these increase. A node that does not reply in time is suspect, too, until it has
 // caught up. It keeps its connection, but gets no acquisitions, and no calls whose receiver takes no late reply.
+// If a Locker has no quorum without that node, its acquisitions wait for the node until their own timeout.
 //
 // When a connection breaks, each call on it learns whether it was [Never] sent or whether its outcome
 // is unknown ([Maybe]). If the connection had worked before, calls that set no keys are first sent

@@ -40,10 +40,9 @@ const MaxPermits = 32
 //
 // Callers that come at the same moment can take permits from each other for a few round trips. So with
 // [redlock.WithMaxWait](0), one of them gets a permit, but others can get ErrTaken although more are free.
-// With a longer limit, Do can exceed it by the
-// node timeout. [redlock.WithMaxAttempts] counts rounds of waiting, each of which may try several
-// permits. The first round lasts the longest retry delay, and they double up to five seconds. The first
-// waiter looks for free permits with backoff, and at least every five seconds.
+// With a longer limit, Do can exceed it by the node timeout. [redlock.WithMaxAttempts] counts rounds of
+// waiting, each of which may try several permits. The first round lasts the longest retry delay, and they
+// double up to five seconds. The first waiter looks for free permits with backoff, and at least every five seconds.
 func Do(ctx context.Context, locker *redlock.Locker, name string, permits int, fn func(ctx context.Context, permit *redlock.Lock) error, opts ...redlock.LockOption) error {
 	return locker.DoWith(ctx, func(ctx context.Context, opts ...redlock.LockOption) (*redlock.Lock, error) {
 		return Acquire(ctx, locker, name, permits, opts...)
