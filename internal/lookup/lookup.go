@@ -31,7 +31,7 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 // DialWith calls dial once for each lookup, with the dialer that it must use.
 func DialWith(ctx context.Context, dial func(context.Context, *net.Dialer) (net.Conn, error)) (net.Conn, error) {
 	var resolved atomic.Bool
-	connecting := func(string, string, syscall.RawConn) error {
+	connecting := func(string, string, syscall.RawConn) error { //nolint:unparam // It is a net.Dialer's Control.
 		resolved.Store(true)
 		return nil
 	}
@@ -81,7 +81,7 @@ type recentResolver struct {
 func (r *recentResolver) like(original *net.Resolver) *net.Resolver {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	period := time.Now().Truncate(retryEvery)
+	period := time.Now().Truncate(retryEvery) //nolint:forbidigo // Any other reading, even after a jump, only begins a new period.
 	if r.original == original && r.period.Equal(period) {
 		return r.resolver
 	}
