@@ -43,6 +43,7 @@
 //   - [WithTTL], 10 s: how long a lock outlives a holder that crashed
 //   - [WithMaxWait], unlimited: how long to wait for the lock; 0: make one attempt
 //   - [WithWaitForGuard], off: a pause of a guard does not use up the wait
+//   - [WithLongWindow], off: the window of DoOnce may be longer than a guard
 //   - [WithMinHold], 0: how long to keep others out, even after an early release
 //   - [WithMaxHold], unlimited: how long a lock can be held before it counts as lost
 //   - [WithAutoRenew], on in Do, otherwise off: renew in the background
@@ -67,7 +68,7 @@
 // For people and tools:
 //
 //   - [WithOwner], host:pid: the label that shows who holds a lock; may differ for each lock
-//   - [WithLogger]: log lost locks and failed nodes
+//   - [WithLogger]: log lost locks, and nodes that fail or may evict
 //   - [WithObserver]: receive events, for metrics and tracing
 //
 // # Algorithm

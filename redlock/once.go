@@ -29,12 +29,12 @@ import (
 //
 // The wait is for split votes and outages. It is a tenth of the window, from 1 to 5 s, unless opts has
 // [WithMaxWait]. A caller that has got no reply at first can take another wait to confirm a skip. The
-// pause of a guard does not count against the wait. A guard must be at least as long as the TTL, and as
-// the window plus the wait, or DoOnce returns ErrConfig.
+// pause of a guard does not count against the wait. If the window plus the wait is longer than a guard,
+// pass [WithLongWindow], or DoOnce returns ErrConfig.
 //
 // A job that fails, loses its lock or crashes is not repeated within the window. After a crash, the
 // lock is kept until the window and the wait are over, or for the TTL and the wait if that is later.
-// The failover guard adds about four seconds. A job that hangs keeps all later runs out, unless opts
+// [WithFailoverGuard] prolongs that. A job that hangs keeps all later runs out, unless opts
 // has [WithMaxHold]. The job can run twice if the nodes lose its lock within the window.
 //
 // Nobody reports the run that a crash has cost. A run is also missed if the nodes grant the lock to a
@@ -58,10 +58,14 @@ func (l *Locker) DoOnce(
 	return ran, err
 }
 
-// jobFloor returns for how long the keys of a run last.
+// jobFloor returns for how long the keys of a run last, and for how long its runner relies on that.
 func jobFloor(c *config.Lock) lease.Floor {
 	terms := c.Job()
-	return lease.Floor{Keys: terms.Hold(), Valid: terms.Validity(clock.Drift(terms.Hold(), c.DriftFactor)), Margin: terms.Wait}
+	floor := lease.Floor{Keys: terms.Hold(), Margin: terms.Wait}
+	if c.ReliesOnWindow() {
+		floor.Valid = terms.Validity(clock.Drift(terms.Hold(), c.DriftFactor))
+	}
+	return floor
 }
 
 // jobCall carries out the steps that a [job.Call] decides on.

@@ -193,6 +193,30 @@ func TestARunnerKeepsItsLockThroughAnOutageWithinTheWindow(t *testing.T) {
 	})
 }
 
+// The runner's own guard is no limit to go by: it may allow for a slow address, or be longer than a rival's.
+func TestARunnerWithALongWindowReliesOnlyOnItsTTL(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, long := newCluster(t, 1), redlock.WithLongWindow(true)
+		l := coldLocker(t, c, redlock.WithFailoverGuard(window/2), redlock.WithTTL(10*time.Second))
+		ran, err := l.DoOnce(t.Context(), job, window, func(_ context.Context, lock *redlock.Lock) error {
+			assert.LessOrEqual(t, lock.Validity(), 8400*time.Millisecond)
+			return nil
+		}, long)
+		require.NoError(t, err)
+		require.True(t, ran)
+
+		time.Sleep(window - time.Second)
+		ran, err = new(cronJob).once(t, l, long)
+		require.NoError(t, err)
+		require.False(t, ran, "the keys last for the whole window")
+
+		_, err = new(cronJob).once(t, l, long, redlock.WithMinValidity(10*time.Second))
+		requireOutcome(t, err, redlock.ErrConfig)
+		_, err = new(cronJob).once(t, l, long, redlock.WithTTL(window))
+		requireOutcome(t, err, redlock.ErrConfig)
+	})
+}
+
 func TestASkipForAnEarlierRunIsLogged(t *testing.T) {
 	for after, warnings := range map[time.Duration]int{window / 2: 0, window: 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -322,6 +346,7 @@ func TestDoOnceRefusesWhatCannotWork(t *testing.T) {
 			{"window 0s: less than 1s", 0, redlock.WithFencing(false)},
 			{"more than", math.MaxInt64, redlock.WithFencing(false)},
 			{"kept for 1m5s, which is longer than WithRestartGuard(1m0s); shorten the window", window, redlock.WithFencing(false)},
+			{"use WithLongWindow", window, redlock.WithLongWindow(false)},
 			{"kept for 1m10s", 40 * time.Second, redlock.WithMaxWait(30 * time.Second)},
 			{"WithMaxWait(0s)", time.Second, redlock.WithMaxWait(0)},
 			{"WithMinHold(1s)", time.Second, redlock.WithMinHold(time.Second)},
@@ -481,6 +506,7 @@ func TestThePauseOfTheRestartGuardIsAnOutageUnlessTheCallerWaitsForIt(t *testing
 		_, err := l.Acquire(t.Context(), job)
 		requireOutcome(t, err, redlock.ErrNoQuorum)
 		require.InDelta(t, 20*time.Second, requireQuorumError(t, err).Pause, float64(time.Millisecond))
+		require.ErrorContains(t, err, "WithWaitForGuard")
 		_, err = l.Acquire(t.Context(), job, redlock.WithWaitForGuard(true))
 		require.NoError(t, err)
 	})

@@ -144,6 +144,18 @@ func WithMinHold(d time.Duration) LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.MinHold = d })
 }
 
+// WithLongWindow lets the window of [Locker.DoOnce] be longer than a guard. Default off. It has no
+// effect on other calls.
+//
+// The keys still last for the whole window, but the runner relies on them only for one TTL at a
+// time, like any holder. So the guard need only cover the TTL, and two runs never overlap. In return,
+// an outage can cancel the job within its window. And if the nodes forget a run, a late caller can
+// repeat it as soon as the guard's pause is over. On independent nodes without persistence, a rolling
+// restart within the window is enough for that.
+func WithLongWindow(on bool) LockOption {
+	return config.LockFunc(func(c *config.Lock) { c.LongWindow = on })
+}
+
 // WithFencing gives each holder of a name a number, [Lock.FencingToken], that is larger than that of every earlier
 // holder. Default off. All holders of a name must use it, and the resource must refuse a smaller number than one that
 // it has seen. Only that stops a holder that was paused past its TTL and writes late. Send the number to the resource
@@ -207,11 +219,12 @@ func WithRestartGuard(maxTTL time.Duration) Option {
 // WithFailoverGuard keeps one holder at a time on a Redis that can forget locks: in a failover, a
 // restart or FLUSHALL. All clients must use it, and then need no [WithRestartGuard].
 //
-// maxTTL is the longest TTL or minimum hold that any client uses; for [Locker.DoOnce], the window plus
-// the wait. A call that exceeds it is refused with ErrConfig, so a guard below 10 s also needs [WithTTL].
+// maxTTL is the longest TTL or minimum hold that any client uses; for [Locker.DoOnce] without
+// [WithLongWindow], the window plus the wait. A call that exceeds it is refused with ErrConfig, so a
+// guard below 10 s also needs [WithTTL].
 // Default 0: off. Otherwise it must be from 1 ms to 366 days. If the address can lead to the old
-// master for more than two seconds after a failover, as a cached DNS name can, add that time, and use
-// TTLs of at least twice that time.
+// master for more than two seconds after a failover, as a cached DNS name can, add 1.25 times that
+// time, and use TTLs of at least twice that time.
 //
 // After each such event, and at the first use of a server, no new lock is granted for
 // maxTTL plus 4 s, from when a client first notices. Locks that the new master has go on being
@@ -240,8 +253,9 @@ func WithFailoverGuard(maxTTL time.Duration) Option {
 // beyond [WithMaxWait], which then starts again, and beyond [WithOutageTolerance]. The context still
 // ends the wait. Default off, and on in [Locker.DoOnce].
 //
-// With [WithMinHold], a holder may have done the work during the pause. So a caller does not wait again
-// if it has found the lock taken, or could not see the nodes for so long that it may have missed that.
+// With [WithMinHold], another caller may have done the work and released the lock during the pause. So
+// the wait does not start again if the caller has found the lock taken. It also fails if the nodes
+// were out of its reach for so long that another caller's whole minimum hold may have passed.
 func WithWaitForGuard(on bool) LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.WaitForGuard = on })
 }
@@ -258,8 +272,9 @@ func WithOwner(label string) LockOption {
 	return config.LockFunc(func(c *config.Lock) { c.Owner = label })
 }
 
-// WithLogger sets the logger for what no returned error reports: a lock that was lost, a node that fails, forbids
-// notifications or has two addresses (at level Warn), a node that is back (Info), and the first panic of an observer (Error).
+// WithLogger sets the logger for what no returned error reports: a lock that was lost, a node that fails, may evict
+// keys, forbids notifications or has two addresses (at level Warn), a node that is back (Info), and the first panic of an
+// observer (Error).
 // Lines are written by a goroutine of their own, so a handler that blocks costs no lock. If more than 1,024
 // are waiting, further ones are dropped, and a later line (Error) says how many. Close waits for the rest.
 // Tokens are never logged. Default: none, except that package leader reports outages to [slog.Default].

@@ -116,7 +116,9 @@ func (w *wait) attemptUntilDone(ctx context.Context) (won *Lock, _ *miss) {
 		// An attempt that has waited beyond its timeout has spent that much of the tolerance.
 		w.local.noteAttempt(m, w.locker.now()-max(m.took-w.locker.config.Node.Timeout, 0))
 		switch {
-		case m.fatal, m.isOutage() && w.tolerance() <= 0, w.strategy.isLast(attempt, m):
+		case m.isOutage() && w.tolerance() <= 0:
+			return nil, m.withPauseAdvice()
+		case m.fatal, w.strategy.isLast(attempt, m):
 			return nil, m
 		case m.is(ErrTaken):
 			w.locker.pacer.reachedQuorum()

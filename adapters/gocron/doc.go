@@ -3,10 +3,11 @@
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
-//	locker, err := redlock.New(addrs) // A guard must be at least as long as the minimum hold.
+//	locker, err := redlock.New(addrs, redlock.WithFailoverGuard(10*time.Second))
 //	...
 //	defer locker.Close()
-//	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second) // the minimum hold
+//	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second, // the minimum hold
+//		redlockgocron.WithLockOptions(redlock.WithLongWindow(true))) // It is longer than the guard.
 //	...
 //	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(jobLocker))
 //	...
@@ -33,7 +34,8 @@
 //     lock occupies a slot. A replica that comes later repeats the run.
 //   - shorter than the job's interval. Otherwise runs are skipped, and a warning is logged. Jobs
 //     can have Lockers of their own, with gocron.WithDistributedJobLocker.
-//   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard].
+//   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard],
+//     unless a Locker has [redlock.WithLongWindow].
 //
 // An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
 // changes. See [NewElector].

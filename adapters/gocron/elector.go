@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,7 +54,8 @@ var _ gocron.Elector = (*Elector)(nil)
 //
 // NewElector returns [redlock.ErrConfig] if an argument makes no sense.
 func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts ...Option) (*Elector, error) {
-	s, err := newSettings(locker, name, minHold, opts)
+	// A leader's TTL is at least the minimum hold, so the guard must cover that in any case.
+	s, err := newSettings(locker, name, minHold, append(slices.Clip(opts), WithLockOptions(redlock.WithLongWindow(false))))
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,26 @@ func TestReplicasWithDifferentClocksRunAShortJobOnce(t *testing.T) {
 	})
 }
 
+func TestOnlyALockerWithALongWindowMayOutlastTheGuard(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		guard, long := redlock.WithFailoverGuard(10*time.Second), redlock.WithLongWindow(true)
+		_, err := redlockgocron.NewLocker(s.connect(guard), time.Minute)
+		require.ErrorContains(t, err, "WithLongWindow")
+		_, err = redlockgocron.NewElector(s.connect(guard, long), "scheduler", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrConfig)
+
+		byOption, err := redlockgocron.NewLocker(s.connect(guard), time.Minute, redlockgocron.WithLockOptions(long))
+		require.NoError(t, err)
+		byDefault, err := redlockgocron.NewLocker(s.connect(guard, long), time.Minute)
+		require.NoError(t, err)
+		s.start(gocron.WithDistributedLocker(byOption), replica{every: time.Hour})
+		s.start(gocron.WithDistributedLocker(byDefault), replica{first: 50 * time.Second, every: time.Hour})
+		time.Sleep(2 * time.Minute)
+		assert.Len(t, s.started(), 1)
+		assert.Empty(t, s.logged())
+	})
+}
+
 func TestNoOptionMakesAReplicaWaitBeyondTheMinimumHold(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		for range 3 {

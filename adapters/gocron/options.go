@@ -30,10 +30,10 @@ func WithLogger(logger *slog.Logger) Option {
 
 // WithLockOptions adds options for the locks, such as [redlock.WithTTL] or [redlock.WithMaxHold].
 // WithMinHold, WithMaxWait, WithMaxAttempts, WithOutageTolerance and WithAutoRenew have no effect,
-// because this package sets them. Nor has WithWaitForGuard on an [Elector].
+// because this package sets them. Nor have WithWaitForGuard and WithLongWindow on an [Elector].
 //
 // A crash does not end the minimum hold. The keys of a [Locker] last for what is left of it, or for
-// the TTL plus one wait if that is longer, and the failover guard adds about four seconds. An Elector
+// the TTL plus one wait if that is longer, and [redlock.WithFailoverGuard] prolongs that. An Elector
 // raises a shorter TTL to the minimum hold.
 func WithLockOptions(opts ...redlock.LockOption) Option {
 	return func(s *settings) { s.lockOptions = append(s.lockOptions, opts...) }
@@ -65,8 +65,8 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
 	}
 	// The check below would speak of a window and a wait, which the caller has not chosen.
-	if err := compat.CheckMinHold(locker, minHold); err != nil {
-		return s, fmt.Errorf("redlockgocron: minimum hold of %v: %w", minHold, err)
+	if err := compat.CheckMinHold(locker, minHold); err != nil && !compat.HasLongWindow(locker, s.lockOptions) {
+		return s, fmt.Errorf("redlockgocron: minimum hold of %v: %w; NewLocker also accepts it with redlock.WithLongWindow", minHold, err)
 	}
 	// Several retries must fit into the wait, which can be as short as the default retry delay.
 	s.lockOptions = slices.Concat([]redlock.LockOption{redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}, s.lockOptions, []redlock.LockOption{

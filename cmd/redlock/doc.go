@@ -52,6 +52,7 @@
 // # Combining flags
 //
 //   - --once takes one name, and no --try, --min-hold, --outage-tolerance, --shared or --permits.
+//   - --long-window needs --once.
 //   - --shared takes one name, and no --fence, --min-hold or --permits.
 //   - --permits takes one name, and no --min-hold. REDLOCK_NAME says which permit the program has.
 //     The lock NAME itself is unrelated to its permits. With --try, one of the runs that start together

@@ -11,11 +11,16 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const flagOnce = "once"
+const (
+	flagOnce       = "once"
+	flagLongWindow = "long-window"
+)
 
 // checkOnce refuses what cannot be combined with --once.
 func (r *runner) checkOnce() error {
 	switch {
+	case !r.IsSet(flagOnce) && r.Bool(flagLongWindow):
+		return usage("run: --long-window needs --once")
 	case !r.IsSet(flagOnce):
 	case len(r.names) > 1:
 		return usage("run: --once takes one name")
@@ -34,7 +39,7 @@ func (r *runner) checkOnce() error {
 // onceOptions returns the options that [redlock.Locker.DoOnce] gives its lock.
 func (r *runner) onceOptions() []redlock.LockOption {
 	first, last := config.Once(r.Duration(flagOnce))
-	opts := []redlock.LockOption{first, redlock.WithWaitForGuard(r.waitsForGuard())}
+	opts := []redlock.LockOption{first, redlock.WithWaitForGuard(r.waitsForGuard()), redlock.WithLongWindow(r.Bool(flagLongWindow))}
 	if wait := r.wait(); wait != 0 {
 		opts = append(opts, redlock.WithMaxWait(wait))
 	}

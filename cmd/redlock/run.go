@@ -67,6 +67,7 @@ The exit status is that of CMD, or
 				Name: flagOnce, HideDefault: true,
 				Usage: "skip CMD if another run has started it within `WINDOW`, or is running it; the lock is kept for WINDOW plus --wait, which is then 1s to 5s by default",
 			},
+			&cli.BoolFlag{Name: flagLongWindow, Usage: "allow a WINDOW that is longer than the guard; an outage can then stop CMD within WINDOW, too"},
 			&durationFlag{
 				Name: flagTTL, Sources: cli.EnvVars(variableOf(flagTTL)), HideDefault: true,
 				Usage: "how long the lock stays if this command is killed (default: 30s, or the guard if that is shorter)",
@@ -248,7 +249,7 @@ func (r *runner) exit(err error) error {
 	case noQuorum(err):
 		status = exitNoQuorum
 		if failed := (*redlock.QuorumError)(nil); errors.As(err, &failed) && failed.Pause > 0 && !r.waitsForGuard() {
-			err = fmt.Errorf("%w; --wait-for-guard waits for the end of the pause", err)
+			failed.Detail = "--wait-for-guard waits for the end of the pause"
 		}
 	case errors.Is(err, redlock.ErrTaken), errors.Is(err, context.DeadlineExceeded):
 		if status = r.Int("conflict-exit-code"); r.IsSet(flagOnce) {

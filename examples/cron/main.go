@@ -24,8 +24,7 @@ func main() {
 func run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	// The guard is longer than every TTL, and than the window plus the wait of DoOnce.
-	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")}, redlock.WithFailoverGuard(time.Minute))
+	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")}, redlock.WithFailoverGuard(10*time.Second))
 	if err != nil {
 		return err
 	}
@@ -58,7 +57,10 @@ func schedule(ctx context.Context, locker *redlock.Locker) error {
 //
 // A job that hangs loses its lock after 12 hours, and its context ends. Otherwise no later run would start.
 func onOneReplica(ctx context.Context, locker *redlock.Locker, name string, window time.Duration) {
-	if _, err := locker.DoOnce(ctx, name, window, work, redlock.WithMaxHold(12*time.Hour)); err != nil {
+	_, err := locker.DoOnce(ctx, name, window, work,
+		redlock.WithLongWindow(true), // The window may be longer than the guard.
+		redlock.WithMaxHold(12*time.Hour))
+	if err != nil {
 		log.Printf("%s: %v", name, err)
 	}
 }

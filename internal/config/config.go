@@ -53,6 +53,7 @@ type Lock struct {
 	Exclusive       string // see [Exclusive]
 	Once            bool   // see [Once]
 	Window          time.Duration
+	LongWindow      bool
 	Renewals        int // how many automatic renewals fit into a TTL, if more than three
 }
 

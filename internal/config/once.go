@@ -34,9 +34,13 @@ func (c *Lock) Job() job.Terms {
 	return job.Terms{Window: c.MinHold - c.MaxWait, Wait: c.MaxWait}
 }
 
+// ReliesOnWindow reports whether this is a job whose runner may rely on its lock for the whole window,
+// without a renewal. A guard must then cover the window, as it covers a TTL.
+func (c *Lock) ReliesOnWindow() bool { return c.Once && !c.LongWindow }
+
 // firstTTL returns the TTL that the first validity of a lock comes from.
 func (c *Lock) firstTTL() time.Duration {
-	if c.Once {
+	if c.ReliesOnWindow() {
 		return max(c.TTL, c.Job().Hold())
 	}
 	return c.TTL

@@ -118,8 +118,8 @@ func (c *Locker) CheckGuards(lock *Lock) error {
 		const remedy = "or lengthen the guard in every client"
 		switch {
 		case guard.length == 0:
-		case lock.Once && guard.length < lock.Job().Hold():
-			return Errorf("window %v: with a wait of %v the lock is kept for %v, which is longer than %s(%v); shorten the window or WithMaxWait, %s",
+		case lock.ReliesOnWindow() && guard.length < lock.Job().Hold():
+			return Errorf("window %v: with a wait of %v the lock is kept for %v, which is longer than %s(%v); shorten the window or WithMaxWait, use WithLongWindow, %s",
 				lock.Window, lock.MaxWait, lock.Job().Hold(), guard.option, guard.length, remedy)
 		case guard.length < lock.MinHold:
 			return Errorf("%s(%v): shorter than the lock's WithMinHold(%v); shorten that, %s", guard.option, guard.length, lock.MinHold, remedy)
