@@ -24,7 +24,8 @@ type CredentialsFunc func(ctx context.Context) (user, password string, err error
 // returns false if it cannot tell, and should return when its context ends; see [Config].
 type MovedFunc func(ctx context.Context, server Identity, remote net.Addr) bool
 
-// Config says how to reach a node, and how to treat it. Address, Timeout, Clock and Logger are required.
+// Config says how to reach a node, and how to treat it. [New] needs Address, Timeout, Clock and Logger.
+// redlock.NewWithNodes needs only Address, and takes the other three from its options.
 //
 // Dial, Credentials, NextCredentials, Moved, the callbacks of TLS and the dialers of Redigo should
 // return when their context ends. A call that has not returned 100 ms later is abandoned: it keeps
@@ -88,7 +89,7 @@ type Config struct {
 
 	// Clock measures timeouts and restarts.
 	Clock clock.Clock
-	// Logger gets nodes that fail, reply late or forbid subscribing (Warn), or are back (Info).
+	// Logger gets nodes that fail, reply late, may evict keys or forbid subscribing (Warn), or are back (Info).
 	Logger *slog.Logger
 	// Monitor is called with each change of the node's health, in order, one after another. It
 	// must return at once, and must neither panic nor close the pool.

@@ -45,8 +45,11 @@ func (e unverifiedError) Error() string {
 // Unwrap includes [ErrTimeout], since the call has waited for its whole node timeout.
 func (e unverifiedError) Unwrap() []error { return []error{e.cause, ErrTimeout} }
 
-// errNoGuard is permanent.
-var errNoGuard = errors.New("the failover guard cannot work")
+// Both errors are permanent.
+var (
+	errNoGuard      = refusal.ErrNoGuard
+	errShardedGuard = fmt.Errorf("%w behind a proxy that spreads keys over several servers", errNoGuard)
+)
 
 func (s *settings) guard() scripts.Guard {
 	// An old master can grant and renew for so long after a client has reached the new one.
@@ -79,7 +82,7 @@ func (s *settings) elects(l *link) bool { return l.cluster && s.config.FailoverG
 
 // pausedLocked returns a refusal as a [PausedError] if it is the guard's, and explains one that the
 // guard's keys may have caused.
-func (p *Pool) pausedLocked(c *Call, kind refusal.Kind, err error) error {
+func (p *Pool) pausedLocked(l *link, c *Call, kind refusal.Kind, err error) error {
 	if p.config.FailoverGuard == 0 {
 		return err
 	}
@@ -90,7 +93,7 @@ func (p *Pool) pausedLocked(c *Call, kind refusal.Kind, err error) error {
 		return fmt.Errorf("%w (the failover guard also needs the keys %q)", err, p.guard().Keys())
 	}
 	if left, paused := scripts.ParsePaused(refusal.Text(err)); paused {
-		return &PausedError{p.notePauseLocked(left)}
+		return l.eviction.explain(&PausedError{p.notePauseLocked(left)})
 	}
 	return err
 }

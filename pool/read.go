@@ -58,7 +58,7 @@ func (p *Pool) replied(l *link, result Result) bool {
 			p.heardLocked(l, c.sent)
 		}
 		retried = p.retryRefusedLocked(l, c, kind)
-		result.Err = p.transientLocked(l, kind, p.pausedLocked(&c, kind, result.Err))
+		result.Err = p.transientLocked(l, kind, p.pausedLocked(l, &c, kind, result.Err))
 	} else {
 		l.accepted = true
 		p.heardLocked(l, c.sent)

@@ -198,6 +198,8 @@ func (p *Pool) verifiedAt(l *link, c *Call) time.Duration {
 // attempt that is under way. If it voted for the holder again, both could have a quorum.
 func (p *Pool) refusedLocked(c *Call) error {
 	switch {
+	case p.link.sharded && c.Script.TriesGuard():
+		return errShardedGuard
 	case c.Script.Effect == 0:
 		return nil
 	case !c.To.Wanted():

@@ -47,6 +47,22 @@ func TestTheWorkersOfTheRecipeOutliveAnOutage(t *testing.T) {
 	})
 }
 
+func TestTheReadinessCheckOfTheRecipeSaysWhetherLocksWork(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := restarted(t, 3)
+		l := coldLocker(t, c, redlock.WithRestartGuard(10*time.Second), redlock.WithFencing(true))
+		require.ErrorContains(t, canLock(t.Context(), l, time.Second), "pauses new locks")
+		require.NoError(t, canLock(t.Context(), l, 30*time.Second), "at startup it waits for the pause")
+		synctest.Wait()
+		require.Empty(t, c.Node(2).Keys())
+
+		c.Node(0).Stop()
+		require.NoError(t, canLock(t.Context(), l, time.Second))
+		c.Node(1).Hang()
+		requireOutcome(t, canLock(t.Context(), l, time.Second), redlock.ErrNoQuorum)
+	})
+}
+
 // A holder whose lock has ended may write at any moment, also between the next
 // holder's reading and writing.
 func TestTheFencedWriteOfTheRecipeLosesNoDeposit(t *testing.T) {

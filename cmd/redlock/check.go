@@ -117,7 +117,7 @@ func verdictText(v *admin.Verdict, moving bool) string {
 	}
 	nodeLoss := string(v.NodeLoss)
 	if v.NodeLoss == admin.SurvivalUnknown {
-		nodeLoss += " (a replica must take over, and check cannot try a failover)"
+		nodeLoss += " (check cannot try a failover, or tell servers without a run id apart)"
 	}
 	text := fmt.Sprintf(`
 %s, if every client has the same guards as this command:

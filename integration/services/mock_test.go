@@ -140,7 +140,7 @@ func (p *peer) answer(command string, args []string) any {
 		if _, ok := reply.([]any); ok && strings.EqualFold(args[0], "SLOTS") {
 			// The real map would lead the client past the mock.
 			self, _ := p.client.LocalAddr().(*net.TCPAddr)
-			return []any{[]any{int64(0), int64(16383), []any{[]byte(loopback), int64(self.Port), []byte("mock")}}}
+			return []any{[]any{int64(0), int64(16383), []any{[]byte(loopback), int64(self.Port), fmt.Append(nil, "mock", self.Port)}}}
 		}
 		return reply
 	}

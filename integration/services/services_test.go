@@ -76,6 +76,11 @@ var kinds = []*kind{
 		mock:    &mock{info: redisSoftwareInfo, notInScripts: []string{"INFO"}, outlives: true, oneSlot: true},
 		refuses: reasons{"AcquireAll": "hash tag", "failover guard": "guard cannot work"},
 	},
+	{
+		name: "Azure Cache for Redis", evicts: true,
+		mock:    &mock{unknown: []string{"CONFIG"}, info: map[string]string{"master_replid": "", "connected_slaves": "", "aof_enabled": ""}},
+		refuses: reasons{"failover guard": "no replication id"},
+	},
 	{name: "Dragonfly", mock: &mock{declaredKeys: true, info: map[string]string{"run_id": "", "aof_enabled": ""}}},
 	{
 		name:    "Kvrocks",
@@ -183,8 +188,10 @@ func (k *kind) start(t *testing.T) *service {
 
 func (s *service) locker(t *testing.T, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	return lockerAt(t, "redis://:"+password+"@"+s.addr, opts...)
+	return lockerAt(t, s.url(), opts...)
 }
+
+func (s *service) url() string { return "redis://:" + password + "@" + s.addr }
 
 // lockerAt returns a Locker whose keys are apart from those of other features.
 func lockerAt(t *testing.T, url string, opts ...redlock.Option) *redlock.Locker {

@@ -2,6 +2,7 @@
 package info
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -34,3 +35,18 @@ func (f Fields) Int(name string) (int64, bool) {
 // IsID reports whether text identifies a server, as a run id, a replication id or the id of a cluster's
 // member. It does not if it is empty or all zeros, which some services show in place of an id.
 func IsID(text string) bool { return strings.Trim(text, "0") != "" }
+
+// Eviction describes the settings by which a server evicts keys. It returns "" if INFO shows none.
+func (f Fields) Eviction() string {
+	policy, limit := f["maxmemory_policy"], f["maxmemory"]
+	if policy == "" || policy == "noeviction" || limit == "0" {
+		return ""
+	}
+	// A service that does not show its limit still has one.
+	return policy + " with maxmemory " + cmp.Or(limit, "not shown")
+}
+
+// EvictsAnyKey reports whether a server also evicts keys that have no TTL.
+func (f Fields) EvictsAnyKey() bool {
+	return f.Eviction() != "" && !strings.HasPrefix(f["maxmemory_policy"], "volatile-")
+}

@@ -9,6 +9,9 @@ import (
 // ErrRestarted is pool.ErrRestarted.
 var ErrRestarted = errors.New("restart guard: the node may have forgotten locks, and grants none yet")
 
+// ErrNoGuard is the client's own refusal of a server on which the failover guard cannot work.
+var ErrNoGuard = errors.New("the failover guard cannot work")
+
 // RestartedError is the refusal that the restart guard gives in place of a server.
 type RestartedError struct {
 	Left time.Duration // until the node grants locks again

@@ -23,7 +23,13 @@ func Inspect(key string) *Call {
 func Peek(key string) *Call { return newCall(inspect, []string{key}) }
 
 // Guardable fails if the failover guard could not work on the server of the key.
-func Guardable(key string) *Call { return newCall(guardable, []string{key}) }
+func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIME") }
+
+// ConfirmInfo is [Guardable] for INFO alone. It fails unless scripts see a replication id there.
+func ConfirmInfo(key string) *Call { return newCall(guardable, []string{key}) }
+
+// TriesGuard reports whether the call comes from [Guardable] or [ConfirmInfo].
+func (c *Call) TriesGuard() bool { return c.Script == guardable }
 
 // Inspected is the state of one key on a node.
 type Inspected struct {

@@ -20,32 +20,9 @@ const checkPrefix = "redlock-check-"
 // each master that can get locks. It also connects to the Sentinels, replicas and cluster members
 // behind each node, at the addresses that are announced for them, and only reads there.
 //
-// The report has a finding for each node that fails one of these, and for "reach" also if
-// all is well: then it describes the node.
-//
-//	reach        the node replies on a new connection
-//	round-trip   it replies well within the node timeout
-//	scripts      this user can lock, renew and release
-//	fencing      this user can use fencing counters
-//	channels     waiters can be notified of releases
-//	shared       this user can use shared locks
-//	listing      this user can use List and Watch
-//	clock        its clock agrees with those of the other nodes, and of its own members, and runs at the rate of ours
-//	info         this user can read what the following need
-//	role         the node is an independent master without replicas, or WithFailoverGuard covers them
-//	slots        a Redis Cluster shows its slot map, and allows ASKING
-//	duplicate    no other address leads to the same server; in two lists, to the same keys
-//	holders      no lock in a sample has a holder with another number of nodes, or one in each of two lists
-//	eviction     it evicts no keys, nor would a replica that takes over
-//	persistence  locks survive a restart, or a guard covers it
-//	uptime       it did not restart a moment ago
-//	guard        WithFailoverGuard can work there, if it is set
-//	pause        that guard does not pause new locks; like any client, Check starts a pause that is due
-//	witness      its Sentinels, or the members of its cluster, reply, name the same master and are enough for a failover;
-//	             the Sentinels reach each other and the master, and are not in TILT mode
-//	replica      behind Sentinels or in a cluster, each master has a replica; each replica works, and the Sentinels reach it
-//	failover     with a guard, they begin a failover before a held lock with the longest TTL can expire
-//	members      Check can reach and may ask all these servers
+// The report has a finding for each problem of a node, and one for "reach" also if all is well, which
+// describes the node. The manual lists [the findings]. Like any client, Check starts a pause of the
+// failover guard that is due.
 //
 // For "holders", Check reads up to four pages of SCAN on each node, which cover about 1,000 keys, and
 // inspects up to 100 of those with the key prefix. It skips a node on which this user may not list
@@ -56,6 +33,8 @@ const checkPrefix = "redlock-check-"
 // obeys the guards of both.
 //
 // Check returns [redlock.ErrClosed] after Close, and the context's error if ctx ended.
+//
+// [the findings]: https://github.com/redquorum/go-redlock/blob/main/docs/operations.md#what-check-finds
 func (a *Admin) Check(ctx context.Context) (*Report, error) {
 	name := checkPrefix + rand.Text()
 	ctx, end, err := a.begin(ctx, "check", name)

@@ -31,9 +31,11 @@ func fittingGuard(servers []*server) guard {
 	all := func(works func(*server) bool) bool {
 		return !slices.ContainsFunc(servers, func(n *server) bool { return n.visible() && !works(n) })
 	}
-	single := len(servers[0].locker.Nodes) == 1
+	independent := len(servers[0].locker.Nodes) > 1 && !slices.ContainsFunc(servers, (*server).mayFailOver)
 	switch {
-	case (single || slices.ContainsFunc(servers, (*server).mayFailOver)) && all((*server).guardable):
+	case independent && all((*server).showsRestarts):
+		return restartGuard
+	case all((*server).guardable):
 		return failoverGuard
 	case all((*server).showsRestarts):
 		return restartGuard
@@ -80,8 +82,10 @@ func advise(v *Verdict, servers []*server, findings []Finding) advice {
 		return adviseGuard(servers)
 	case broken.text != "":
 		return broken
-	case slices.ContainsFunc(servers, func(n *server) bool { return n.failed["info"] != nil }):
+	case slices.ContainsFunc(servers, func(n *server) bool { return refusal.Of(n.failed["info"]) == refusal.Forbidden }):
 		return advice{text: "allow INFO, which Check and the guards need"}
+	case slices.ContainsFunc(servers, func(n *server) bool { return n.failed["info"] != nil || n.opaque() }):
+		return advice{text: useKnownServers}
 	case fitting == failoverGuard && v.Failover == SurvivalNo, fitting != guard{} && v.Restart == SurvivalNo:
 		return adviseGuard(servers)
 	}

@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	endsExclusion  = "exclusion: two clients can hold a lock at once"
-	endsAvailable  = "availability: the node grants no locks"
-	manual         = "https://github.com/redquorum/go-redlock/blob/main/docs/"
-	useHashTag     = "on a Redis Cluster the guard needs a key prefix with a hash tag: see " + manual + "setup.md#the-guard-on-a-cluster for how to move to it"
-	useSentinelURL = "write one redis+sentinel:// URL with all Sentinels of the group, and with logins as in " + manual + "setup.md#sentinels"
-	allowElections = "allow +cluster|slots +cluster|myid +cluster|nodes"
-	fixClock       = "run an NTP client on each server, and let it slew the clock, not step it"
-	unsupported    = "do without it, or use a server that supports it"
-	allow          = "see " + manual + "setup.md#users-and-acls for the rights that this user needs"
+	endsExclusion   = "exclusion: two clients can hold a lock at once"
+	endsAvailable   = "availability: the node grants no locks"
+	manual          = "https://github.com/redquorum/go-redlock/blob/main/docs/"
+	useHashTag      = "on a Redis Cluster the guard needs a key prefix with a hash tag: see " + manual + "setup.md#the-guard-on-a-cluster for how to move to it"
+	useSentinelURL  = "write one redis+sentinel:// URL with all Sentinels of the group, and with logins as in " + manual + "setup.md#sentinels"
+	allowElections  = "allow +cluster|slots +cluster|myid +cluster|nodes"
+	fixClock        = "run an NTP client on each server, and let it slew the clock, not step it"
+	unsupported     = "do without it, or use a server that supports it"
+	useKnownServers = "allow INFO and TIME, also in scripts, on a server that shows a replication id; if the service cannot do that, " +
+		"use three independent Redis servers of your own, or see " + manual + "setup.md#managed-services-and-proxies"
+	allow = "see " + manual + "setup.md#users-and-acls for the rights that this user needs"
 )
 
 func (n *server) findings() (found []Finding) {
@@ -66,8 +68,7 @@ func (n *server) findings() (found []Finding) {
 	} else if n.refusesGuard() && n.clustered() {
 		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable, allowElections+", and see "+manual+"setup.md#the-guard-on-a-cluster")
 	} else if n.refusesGuard() {
-		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable,
-			"allow INFO and TIME, also in scripts, on a server that shows a replication id; or use three independent servers without WithFailoverGuard (--failover-guard)")
+		add(LevelError, FindingNoGrants, "guard", n.failed["scripts"].Error(), endsAvailable, useKnownServers)
 	} else if err := n.failed["scripts"]; err != nil && fixWitnesses != "" {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixWitnesses)
 	} else if errors.Is(err, pool.ErrTimeout) {
@@ -107,6 +108,10 @@ func (n *server) findings() (found []Finding) {
 		add(LevelInfo, FindingDegraded, "info", err.Error(), "nothing by itself, but Check cannot see role, eviction, persistence and more", fixFor(err, unsupported))
 		return found // the rest depends on it
 	}
+	if n.opaque() && !n.refusesGuard() {
+		add(LevelInfo, FindingDegraded, "info", "INFO may not describe the server that keeps the locks: "+refusal.Plain(n.failed["confirmation"], n.node.Name()),
+			"exclusion, if a service hides restarts or failovers: WithRestartGuard then misses them, and Check cannot tell", useKnownServers)
+	}
 
 	// The finding "guard" already says how to make the guard work, which covers failovers and restarts.
 	covered := n.guarded() || n.refusesGuard() && n.fitting == failoverGuard
@@ -117,18 +122,22 @@ func (n *server) findings() (found []Finding) {
 	switch {
 	case n.isReplica() && !n.clustered(): // Any member is a valid address for its cluster.
 		add(LevelError, FindingNoGrants, "role", "a replica", endsAvailable, "list its master instead; or run REPLICAOF NO ONE, if neither a Sentinel nor anybody else uses it")
+	case n.guarded() && n.mayKeepReplicationID():
+		add(LevelInfo, FindingDegraded, "role", "a master that may have replicas, and shows no run id",
+			"exclusion, if the server keeps its replication id through a failover and back, as Dragonfly does",
+			"restart a former master before it can be promoted again")
 	case covered: // It covers replicas, also in a cluster.
 	case n.clustered() && (n.replicated() || n.isReplica()):
 		add(LevelWarning, FindingUnsafe, "role", "in a Redis Cluster, with replicas",
 			endsExclusion+" after a failover, which can forget the latest locks of a shard. WithRestartGuard covers the restart of a master, not the promotion of a replica",
-			coverReplicas+"use independent servers without replicas, or a service whose failovers lose no writes")
+			n.unlessOpaque(coverReplicas+"use independent servers without replicas, or a service whose failovers lose no writes"))
 	case n.clustered():
 		add(LevelInfo, FindingDegraded, "role", "in a Redis Cluster, without replicas",
 			"availability: a cluster has one vote, and each lock is on one master. WithRestartGuard covers the restart of a master, not the promotion of a replica",
 			"use three independent nodes, if locks must outlast a master")
 	case n.replicated():
 		add(LevelWarning, FindingUnsafe, "role", "a master with replicas", endsExclusion+" if a replica that lags behind becomes the master",
-			coverReplicas+"remove the replicas, or make sure that nothing can promote them")
+			n.unlessOpaque(coverReplicas+"remove the replicas, or make sure that nothing can promote them"))
 	}
 	if len(n.duplicates) > 0 {
 		kind := FindingUnsafe
@@ -139,7 +148,7 @@ func (n *server) findings() (found []Finding) {
 			"exclusion, if other libraries lock here: they give this server several votes. go-redlock gives it one, so fewer other nodes may fail", "list each server once")
 	}
 	if n.evicts() {
-		add(LevelError, FindingUnsafe, "eviction", evictionOf(n.info), endsExclusion+" when a key is evicted",
+		add(LevelError, FindingUnsafe, "eviction", n.info.Eviction(), endsExclusion+" when a key is evicted",
 			"use a server that is no cache; or CONFIG SET maxmemory-policy noeviction, and a full server refuses all writes")
 	} else if n.hidesEviction() {
 		add(LevelInfo, FindingDegraded, "eviction", "INFO shows no eviction policy", "nothing by itself, but Check cannot see whether locks are evicted", "make sure that eviction is off in the settings of the service")
@@ -164,12 +173,12 @@ func (n *server) findings() (found []Finding) {
 	}
 	if uptime < max(n.locker.Lock.TTL, time.Minute) {
 		add(LevelWarning, FindingUnsafe, "uptime", fmt.Sprintf("restarted %v ago", uptime), endsExclusion+" if the node has forgotten one",
-			n.useGuard(", and ")+"restart nodes one at a time")
+			n.unlessOpaque(n.useGuard(", and ")+"restart nodes one at a time"))
 	}
 	if seen := n.forgets(); seen != "" {
 		add(LevelWarning, FindingUnsafe, "persistence", seen, endsExclusion+" after a restart of this node",
-			n.useGuard("; or ")+"CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
-				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data")
+			n.unlessOpaque(n.useGuard("; or ")+"CONFIG SET appendonly yes, appendfsync always and no-appendfsync-on-rewrite no. "+
+				"Only then change redis.conf: a server that restarts with a new appendonly yes has lost its data"))
 	}
 	return found
 }
@@ -182,7 +191,7 @@ func (n *server) refusesGuard() bool {
 	}
 	// A cluster is refused by the client, so there is no reply that would tell why.
 	refused := refusal.Of(err) == refusal.None && !errors.Is(err, slots.ErrSameCluster) || errors.Is(err, topology.ErrUncountable)
-	return n.failed["info"] != nil || n.clustered() && refused || refusal.Of(err) == refusal.NoGuard
+	return n.failed["info"] != nil || n.clustered() && refused || refusal.Of(err) == refusal.NoGuard || errors.Is(err, refusal.ErrNoGuard)
 }
 
 func (n *server) guarded() bool { return n.locker.Node.FailoverGuard > 0 && !n.refusesGuard() }
@@ -203,39 +212,59 @@ func (n *server) isReplica() bool { return cmp.Or(n.info["role"], "master") != "
 
 func (n *server) replicated() bool { return n.number("connected_slaves") > 0 }
 
-func (n *server) evicts() bool { return evictionOf(n.info) != "" }
-
-// evictionOf describes the settings by which a server evicts keys. It returns "" if INFO shows none.
-func evictionOf(shown info.Fields) string {
-	policy, limit := shown["maxmemory_policy"], shown["maxmemory"]
-	if policy == "" || policy == "noeviction" || limit == "0" {
-		return ""
-	}
-	// A service that does not show its limit still has one.
-	return policy + " with maxmemory " + cmp.Or(limit, "not shown")
-}
+func (n *server) evicts() bool { return n.info.Eviction() != "" }
 
 func (n *server) hidesEviction() bool {
 	return n.info["maxmemory_policy"] == "" && n.info["maxmemory"] != "0"
 }
 
 // guardable reports whether the server would grant locks with the failover guard, given a key prefix
-// that suits it. If a cluster runs no trial, because of the prefix, a missing permission or an
-// outage, its INFO decides.
-func (n *server) guardable() bool {
-	if n.crew.uncountable() {
-		return false
-	}
-	err := n.failed["guardable"]
+// that suits it.
+func (n *server) guardable() bool { return n.passes("guardable") && !n.crew.uncountable() }
+
+// confirmsInfo reports whether INFO is known to describe the one process that keeps the locks. The
+// evidence is that scripts see its replication id. A proxy can make INFO up: that of Redis Cloud shows the
+// age of the database as its uptime.
+func (n *server) confirmsInfo() bool { return n.passes("confirmation") }
+
+// passes reports whether a trial that looks for the replication id has succeeded. If a cluster runs
+// no trial, because of the prefix, a missing permission or an outage, its INFO decides.
+func (n *server) passes(trial string) bool {
+	err := n.failed[trial]
 	kind := refusal.Of(err)
 	untried := kind == refusal.None || kind.Reroutes() || errors.Is(err, topology.ErrUncountable) || n.refusesGuard() && n.needsTag()
 	return err == nil || n.clustered() && untried && n.info["master_replid"] != ""
 }
 
-// showsRestarts reports whether the server would grant locks with the restart guard.
-func (n *server) showsRestarts() bool {
-	return n.info["run_id"] != "" && n.info["uptime_in_seconds"] != ""
+// opaque reports whether the server works, and still does not confirm its INFO. No change of its
+// settings is then known to make it safe.
+func (n *server) opaque() bool {
+	works := n.failed["scripts"] == nil || n.quarantined() || n.refusesGuard()
+	return works && !n.confirmsInfo()
 }
+
+// unlessOpaque returns a fix that relies on INFO, or else what helps on an opaque server.
+func (n *server) unlessOpaque(fix string) string {
+	if n.opaque() {
+		return useKnownServers
+	}
+	return fix
+}
+
+// showsRestarts reports whether the restart guard is known to work well on the server.
+func (n *server) showsRestarts() bool {
+	return !n.opaque() && n.info["run_id"] != "" && n.info["uptime_in_seconds"] != ""
+}
+
+// showsRunID reports whether the server can be told from others.
+func (n *server) showsRunID() bool { return info.IsID(n.info["run_id"]) }
+
+// mayHaveReplicas includes a service that hides them.
+func (n *server) mayHaveReplicas() bool { return n.mayFailOver() || n.info["connected_slaves"] != "0" }
+
+// mayKeepReplicationID reports whether the failover guard could miss a failover and back. Redis changes
+// the id at each promotion, but a server without a run id is another program, such as Dragonfly.
+func (n *server) mayKeepReplicationID() bool { return !n.showsRunID() && n.mayHaveReplicas() }
 
 // fixFor returns the advice for a refusal whose cause is known, or else the fallback.
 func fixFor(err error, fallback string) string {

@@ -166,8 +166,8 @@ func (c *crew) isSuccessor(e *roster.Entry) bool {
 // evictingReplicas describes the replicas that could evict locks after their promotion.
 func (c *crew) evictingReplicas() (sentences []string) {
 	for i := range c.Entries {
-		if e := &c.Entries[i]; c.isSuccessor(e) && evictionOf(e.Info) != "" {
-			sentences = append(sentences, oneLine("replica "+e.Endpoint+": "+evictionOf(e.Info)))
+		if e := &c.Entries[i]; c.isSuccessor(e) && e.Info.Eviction() != "" {
+			sentences = append(sentences, oneLine("replica "+e.Endpoint+": "+e.Info.Eviction()))
 		}
 	}
 	return sentences

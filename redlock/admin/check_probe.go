@@ -68,6 +68,7 @@ func (n *server) trials(name string) []trial {
 		{"shared", share},
 		{"shared", scripts.ReleaseShare(n.key, value)},
 		{"listing", scripts.Scan(scripts.FirstPage, name, 1)},
+		{"confirmation", scripts.ConfirmInfo(n.key)},
 		{"guardable", scripts.Guardable(n.key)},
 	}
 }

@@ -41,7 +41,7 @@ const (
 type Finding struct {
 	Level Level  // how bad it is
 	Node  string // its address, without secrets
-	// What names the check: a short word that stays the same, for programs. The words are listed at [Admin.Check].
+	// What names the check: a short word that stays the same, for programs. See [Admin.Check].
 	What string
 	Seen string // what was found, in one line
 	// What it endangers, and how to fix it. Empty at LevelOK.

@@ -45,16 +45,14 @@ func judge(nodes []*server, findings []Finding) Verdict {
 	switch {
 	case guards.FailoverGuard > 0:
 		v.Flush = onEvery(nodes, (*server).guarded)
+		v.Failover = doubted(v.Failover, nodes, (*server).mayKeepReplicationID)
 	case slices.ContainsFunc(nodes, (*server).mayFailOver):
 		v.Failover = SurvivalNo
-	case slices.ContainsFunc(nodes, func(n *server) bool { return n.info["connected_slaves"] != "0" }):
-		v.Failover = SurvivalUnknown // A service may hide its replicas.
 	default:
-		v.NoReplicas = true
+		v.Failover = doubted(v.Failover, nodes, (*server).mayHaveReplicas)
+		v.NoReplicas = v.Failover == SurvivalYes
 	}
-	if v.FullMemory == SurvivalYes && slices.ContainsFunc(nodes, (*server).hidesEviction) {
-		v.FullMemory = SurvivalUnknown
-	}
+	v.FullMemory = doubted(v.FullMemory, nodes, (*server).hidesEviction)
 	a := advise(&v, nodes, findings)
 	v.Advice, v.AdviceFlags, v.AdviceGo = a.text, a.flags, a.code
 	return v
@@ -62,15 +60,21 @@ func judge(nodes []*server, findings []Finding) Verdict {
 
 // onEvery requires safety of every node, because one that forgets a lock can complete a second quorum.
 func onEvery(nodes []*server, safe func(*server) bool) Survival {
-	survival := SurvivalYes
-	for _, n := range nodes {
-		if !n.visible() {
-			survival = SurvivalUnknown
-		} else if !safe(n) {
-			return SurvivalNo
-		}
+	if slices.ContainsFunc(nodes, func(n *server) bool { return n.visible() && !safe(n) }) {
+		return SurvivalNo
 	}
-	return survival
+	return doubted(SurvivalYes, nodes, func(n *server) bool {
+		hidesMasters := n.clustered() && n.failed["slots"] != nil
+		return !n.visible() || !n.confirmsInfo() || hidesMasters
+	})
+}
+
+// doubted turns a yes into unknown if a server hides what it rests on.
+func doubted(s Survival, nodes []*server, hides func(*server) bool) Survival {
+	if s == SurvivalYes && slices.ContainsFunc(nodes, hides) {
+		return SurvivalUnknown
+	}
+	return s
 }
 
 // survivesNodeLoss counts the nodes that a guard holds back, since they return by themselves.
@@ -84,8 +88,8 @@ func survivesNodeLoss(nodes []*server) Survival {
 		return !fails(n) && (n.crew.fragile() || !n.replicated() && n.failed["info"] == nil)
 	})
 	switch quorum := lease.Quorum(votes); {
-	case voters > quorum:
-		return SurvivalYes
+	case voters > quorum: // Only run ids show that the addresses lead to different servers.
+		return doubted(SurvivalYes, nodes, func(n *server) bool { return !fails(n) && !n.showsRunID() })
 	case voters == quorum && replaceable:
 		return SurvivalUnknown // A master does not show whether anything would promote its replica.
 	}

@@ -162,7 +162,7 @@ func (b *Board) survivalRows() []survivalRow {
 	}
 	nodeLoss := "Locks are available after the loss of a server"
 	if v.NodeLoss == admin.SurvivalUnknown {
-		nodeLoss += " (a replica must take over, and the exporter cannot try a failover)"
+		nodeLoss += " (the exporter cannot try a failover, or tell servers without a run id apart)"
 	}
 	return []survivalRow{
 		{"node_loss", nodeLoss, v.NodeLoss},

@@ -1,0 +1,26 @@
+package redlock_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+func canLock(ctx context.Context, locker *redlock.Locker, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	nothing := func(context.Context, *redlock.Lock) error { return nil }
+	return locker.Do(ctx, "ready:"+rand.Text(), nothing,
+		redlock.WithWaitForGuard(true), redlock.WithFencing(false)) // A fencing counter would stay for a day.
+}
+
+// A check at startup, or in a readiness probe, takes a lock that nobody else wants.
+func Example_readiness() {
+	locker, stop := newExample()
+	defer stop()
+	fmt.Println(canLock(context.Background(), locker, 30*time.Second))
+	// Output: <nil>
+}
