@@ -4,6 +4,7 @@
 #   kubectl apply -f kubernetes.yaml
 #
 # Only its syntax was tested. Set a password in redis.conf first: without one, Redis refuses connections from other pods.
+# With fewer than three zones, only one pod in each is scheduled: change topologyKey to kubernetes.io/hostname.
 # The readiness probe waits until the node has its locks back. Otherwise a drain would stop the next node too early.
 # Its delay must be at least the longest TTL; with WithRestartGuard, one and a quarter of the guard more.
 #
