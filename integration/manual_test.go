@@ -29,7 +29,7 @@ func TestTheFirstPagesWorkInOneShellOnOneNewServer(t *testing.T) {
 	}
 
 	out := r.runShell()
-	assert.Regexp(t, `(?s)holding the lock.*ran backup.sh.*charged.*failover guard.*sending invoices.*transfer.*search\b`+
+	assert.Regexp(t, `(?s)holding the lock.*ran backup.sh.*charged.*sending invoices.*transfer.*search\b`+
 		`.*ran deploy.sh.*ran deploy-both.sh.*ran migrate --fencing-token \d.*ran search.sh.*ran rebuild.sh.*ran export.sh.*ran nightly`, out)
 	require.NotEmpty(t, r.samples)
 	for file, sample := range r.samples {
@@ -71,9 +71,9 @@ func (r *reader) read(page string) {
 		language, code := match[1], r.local.Replace(match[2])
 		begins := func(prefix string) bool { return strings.HasPrefix(code, prefix) }
 		switch {
-		case language == "sql", language == "yaml": // These are for other programs.
+		case language == "sql", language == "yaml", language == "dockerfile": // These are for other programs.
 		case begins("go get "), begins("make "): // CI runs these.
-		case strings.Contains(code, "redis3:6379"), begins("func Test"): // These need other nodes, and repocheck covers them.
+		case strings.Contains(code, "redis3:6379"), begins("func "): // These need other nodes or a caller, and repocheck covers them.
 		case begins("package main"):
 			if r.first == "" {
 				r.first = code

@@ -20,7 +20,8 @@ import (
 var (
 	// ErrTaken means that others hold the lock, have too many of its votes, or are ahead in the queue.
 	ErrTaken = errors.New("redlock: others hold the lock")
-	// ErrNoQuorum means that too few nodes replied in time. Others may hold the lock or not.
+	// ErrNoQuorum means that too few nodes could vote: they did not reply in time, failed as with a wrong
+	// password, or are paused by a guard. Others may hold the lock or not.
 	ErrNoQuorum = errors.New("redlock: no quorum of nodes")
 	// ErrLost means that a lock has ended before its release: it expired, its keys were deleted or taken, or it was held
 	// for [WithMaxHold].

@@ -9,10 +9,6 @@
 // Both libraries set, renew and delete the same keys in the same way. So programs
 // that have migrated and programs that have not exclude each other.
 //
-// What gets better: a node that hangs no longer delays calls. A failed or cancelled
-// attempt is cleaned up. Waiters are notified of a release. An expired lock is never
-// extended.
-//
 // New programs should use [github.com/redquorum/go-redlock/redlock]. It renews locks by
 // itself, notifies you when a lock is lost, and has fencing.
 //
@@ -70,8 +66,7 @@
 //   - A try has no time limit but the node timeout, unless you set [WithTimeoutFactor].
 //   - If the context has ended, Lock sends nothing. An error that a context causes is also the
 //     context's error and cause, so use errors.Is, also for [ErrFailed] and [ErrExtendFailed].
-//   - A try that fails or is cancelled is cleaned up until the nodes confirm it, even if the
-//     context ends.
+//   - A try that fails or is cancelled is cleaned up until the nodes confirm it.
 //   - During the pause of a guard, Lock waits only as long as its tries last, also with
 //     redlock.WithWaitForGuard. The error of the failover guard's pause wraps *pool.PausedError.
 //   - The drift factor is 0.16 instead of 0.01, because NTP slews clocks by more than 1 %. Until
@@ -92,7 +87,7 @@
 //   - Extend never shortens the TTL of the keys. Until goes by the mutex's expiry.
 //   - Unlock deletes the lock even if its context has ended. It returns true if a majority replied
 //     and nothing shows that the lock was lost before. Its *ErrTaken also matches
-//     [ErrLockAlreadyExpired] in errors.Is.
+//     [ErrLockAlreadyExpired] in errors.Is, so a program that ignores that error also ignores a stolen lock.
 //
 // # Names and values
 //

@@ -39,7 +39,8 @@ func New(pools ...redis.Pool) *Redsync { return newRedsync(pools, true) }
 
 // NewWithOptions is [New] with options of package redlock: [redlock.WithNodeTimeout],
 // [redlock.WithRestartGuard], [redlock.WithFailoverGuard], [redlock.WithKeyPrefix], [redlock.WithLogger]
-// and [redlock.WithObserver]. It shares nothing with others. The options of a mutex go before those about locks.
+// and [redlock.WithObserver]. It shares no connection with other instances. If an option for locks, such as
+// [redlock.WithTTL], conflicts with the settings of a mutex, the mutex wins.
 //
 // To move to other nodes, pass [redlock.WithPrevious] with a Locker on the earlier ones. For a server
 // that is in both lists, make that Locker of the same redigo pool, go-redis client or address. A pool
