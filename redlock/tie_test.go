@@ -98,8 +98,13 @@ func TestAHolderRefusesATryAtOnceBesideAHungNode(t *testing.T) {
 func TestRefusalsForDifferentTokensShowNoHolder(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
-		foreign(c, 0, 1, 2)
-		require.Zero(t, refusedTry(t, newLocker(t, c), "is held or wanted by"))
+		l := newLocker(t, c)
+		for i := range c.Len() {
+			c.Node(i).Set(job, fmt.Sprint("billing-service-worker-", i), time.Hour)
+		}
+		require.Zero(t, refusedTry(t, l, "is held or wanted by"))
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "billing-service-worker-0", time.Hour) })
+		require.Zero(t, refusedTry(t, l, "is held by another client"))
 	})
 }
 

@@ -8,7 +8,9 @@
 package luavm
 
 import (
+	"crypto/sha1"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -89,6 +91,10 @@ func newVM() *vm {
 		"pcall": func(*lua.LState) int { return v.call(false) },
 		"error_reply": func(l *lua.LState) int {
 			l.Push(v.toLua(redis.Error(l.CheckString(1))))
+			return 1
+		},
+		"sha1hex": func(l *lua.LState) int {
+			l.Push(lua.LString(fmt.Sprintf("%x", sha1.Sum([]byte(l.CheckString(1))))))
 			return 1
 		},
 	}))

@@ -21,7 +21,7 @@ type Acquired struct {
 	// holder uses another library, which calls no waiter. Only for refused votes.
 	Owner   string
 	Foreign bool
-	// ID is the beginning of that holder's token, or of the readers' marker.
+	// ID is the beginning of that holder's token, of the readers' marker, or of a foreign value's hash.
 	ID string
 	// Mark is the character of that holder's token which has its mark, or 0; see package token.
 	Mark byte

@@ -248,7 +248,7 @@ func asRead(left any) any {
 }
 
 func TestRepliesAtTheEdges(t *testing.T) {
-	id := []byte("other")
+	id := []byte(refused(0).ID)
 	for _, test := range []struct {
 		name  string
 		reply any

@@ -1,6 +1,7 @@
 package scripts_test
 
 import (
+	"crypto/sha1"
 	"fmt"
 	"maps"
 	"testing"
@@ -71,7 +72,9 @@ func refused(wait time.Duration, held ...int) scripts.Acquired {
 	return refusedFor("other", wait, held...)
 }
 
-func refusedFor(id string, wait time.Duration, held ...int) scripts.Acquired {
+// refusedFor is what is said of a value of another library.
+func refusedFor(value string, wait time.Duration, held ...int) scripts.Acquired {
+	id := fmt.Sprintf("%.6x", sha1.Sum([]byte(value)))
 	return scripts.Acquired{Wait: wait, Held: held, Foreign: true, ID: id}
 }
 

@@ -8,7 +8,8 @@ local function describe(holder)
   return dot == 23 and #holder <= 151 and string.sub(holder, 22)
 end
 
--- identify returns enough of a token to tell it from others, and too little to use it.
+-- identify returns enough of a token to tell it from others, and too little to use it. Ours begin at
+-- random, but the values of other libraries can share a long prefix.
 local function identify(holder)
-  return string.sub(holder, 1, 12)
+  return string.sub(describe(holder) and holder or redis.sha1hex(string.sub(holder, 1, 256)), 1, 12)
 end
