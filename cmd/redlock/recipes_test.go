@@ -97,7 +97,7 @@ func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
 	}
 	t.Parallel()
 	line, env := crontab(t)
-	scale := strings.NewReplacer("=1m", "=5s", "--once 50s", "--once 4s --ttl 5s", "/usr/local/bin/nightly", "echo ran").Replace
+	scale := strings.NewReplacer("=10s", "=5s", "/usr/local/bin/nightly", "echo ran").Replace
 	args, env := strings.Fields(scale(line))[1:], strings.Fields(scale(strings.Join(env, " ")))
 	cluster := redlocktest.Start(t, 1)
 	for _, night := range []string{"the first use", "a failover"} {
@@ -110,7 +110,7 @@ func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
 		}
 		machines.Wait()
 		assert.Equal(t, "ran\n", output.String(), night)
-		cluster.Node(0).Delete("cron:nightly") // A day passes.
+		cluster.Node(0).Delete("lock:nightly") // A day passes.
 		require.NoError(t, cluster.Node(0).FailOver())
 	}
 }

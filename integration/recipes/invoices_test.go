@@ -23,7 +23,7 @@ import (
 
 // buildInvoices builds the program of docs/guide.md with the job in testdata/invoices.go. The
 // addresses come from the program's arguments. The failover guard is left out, because no node loses
-// its data here, and the guard would pause the first use for a minute.
+// its data here, and the guard would pause the first use.
 func buildInvoices(t *testing.T) (program string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/guide.md")
@@ -33,7 +33,7 @@ func buildInvoices(t *testing.T) (program string) {
 	source := found[1]
 	for placeholder, code := range map[string]string{
 		`[]string{"localhost:6379"}`:                                              "nodeAddrs()",
-		", redlock.WithFailoverGuard(time.Minute)":                                "",
+		", redlock.WithFailoverGuard(10*time.Second)":                             "",
 		"log.Print(\"sending invoices\") // Pass ctx to the job.\n\t\treturn nil": "return sendInvoices(ctx)",
 	} {
 		require.Contains(t, source, placeholder)
@@ -109,7 +109,7 @@ func TestTheScheduledJobKeepsItsLockThroughTheLossOfANode(t *testing.T) {
 			// The winner needs a moment to reach the node that a rival had. The fault still comes
 			// before the first regular renewal, which would restore that key in any case.
 			time.Sleep(1500 * time.Millisecond)
-			voter := slices.IndexFunc(c.Nodes(), func(n *nodes.Node) bool { return slices.Contains(n.Keys(), "cron:invoices") })
+			voter := slices.IndexFunc(c.Nodes(), func(n *nodes.Node) bool { return slices.Contains(n.Keys(), "lock:invoices") })
 			require.NotEqual(t, -1, voter, "no node has the lock")
 			lose(c.Node(voter))
 

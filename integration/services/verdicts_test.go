@@ -18,6 +18,29 @@ import (
 // A proxy can shard the keys, and answer INFO as one of its servers does.
 var proxyWithInfo = &kind{name: "sharding proxy with INFO", shards: 2, mock: &mock{unknown: []string{"DBSIZE"}}}
 
+// These proxies change INFO for clients, but not for scripts.
+var (
+	fakeUptime  = &kind{name: "proxy with its own uptime", mock: &mock{info: map[string]string{"uptime_in_seconds": "9000000"}}}
+	fakeRunID   = &kind{name: "proxy with its own run id", mock: &mock{info: map[string]string{"run_id": "abc"}}}
+	fakeReplica = &kind{name: "proxy that hides replicas", mock: &mock{info: map[string]string{"connected_slaves": "0"}}}
+)
+
+func TestCheckDoesNotBelieveWhatAScriptContradicts(t *testing.T) {
+	for _, k := range []*kind{fakeUptime, fakeRunID, fakeReplica} {
+		t.Run(k.name, func(t *testing.T) {
+			t.Parallel()
+			s := k.start(t)
+			if k == fakeReplica {
+				s.addReplicas(t)
+			}
+			report, err := admin.Of(s.locker(t, redlock.WithRestartGuard(time.Minute))).Check(t.Context())
+			require.NoError(t, err)
+			assert.Equal(t, opaqueVerdicts.restartGuard, summary(report))
+			assertAdviceThatHelps(t, report, true)
+		})
+	}
+}
+
 // verdicts lists what Check says of restarts, failovers, FLUSHALL and full memory, if eviction is off.
 type verdicts struct {
 	restartGuard  string

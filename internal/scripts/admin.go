@@ -25,7 +25,7 @@ func Peek(key string) *Call { return newCall(inspect, []string{key}) }
 // Guardable fails if the failover guard could not work on the server of the key.
 func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIME") }
 
-// ConfirmInfo is [Guardable] for INFO alone. It fails unless scripts see a replication id there.
+// ConfirmInfo is [Guardable] for INFO alone. Its reply is the INFO that a script sees.
 func ConfirmInfo(key string) *Call { return newCall(guardable, []string{key}) }
 
 // TriesGuard reports whether the call comes from [Guardable] or [ConfirmInfo].

@@ -24,8 +24,8 @@ const (
 	allowElections  = "allow +cluster|slots +cluster|myid +cluster|nodes"
 	fixClock        = "run an NTP client on each server, and let it slew the clock, not step it"
 	unsupported     = "do without it, or use a server that supports it"
-	useKnownServers = "allow INFO and TIME, also in scripts, on a server that shows a replication id; if the service cannot do that, " +
-		"use three independent Redis servers of your own, or see " + manual + "setup.md#managed-services-and-proxies"
+	useKnownServers = "unless an ACL merely denies INFO or TIME, use three independent Redis servers of your own; see " +
+		manual + "setup.md#managed-services-and-proxies"
 	allow = "see " + manual + "setup.md#users-and-acls for the rights that this user needs"
 )
 
@@ -73,6 +73,8 @@ func (n *server) findings() (found []Finding) {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixWitnesses)
 	} else if errors.Is(err, pool.ErrTimeout) {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, "raise WithNodeTimeout (--node-timeout): connecting takes several round trips")
+	} else if err != nil && n.locker.Node.RestartGuard > 0 && n.info["uptime_in_seconds"] == "" {
+		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, useKnownServers)
 	} else if err != nil && !n.quarantined() {
 		add(LevelError, FindingNoGrants, "scripts", err.Error(), endsAvailable, fixFor(err, "see "+manual+"operations.md#what-check-finds: a right, memory or replicas are missing"))
 	} else { // otherwise these may be its consequences
@@ -109,7 +111,11 @@ func (n *server) findings() (found []Finding) {
 		return found // the rest depends on it
 	}
 	if n.opaque() && !n.refusesGuard() {
-		add(LevelInfo, FindingDegraded, "info", "INFO may not describe the server that keeps the locks: "+refusal.Plain(n.failed["confirmation"], n.node.Name()),
+		reason := n.contradiction()
+		if err := n.failed["confirmation"]; err != nil {
+			reason = refusal.Plain(err, n.node.Name())
+		}
+		add(LevelInfo, FindingDegraded, "info", "INFO may not describe the server that keeps the locks: "+reason,
 			"exclusion, if a service hides restarts or failovers: WithRestartGuard then misses them, and Check cannot tell", useKnownServers)
 	}
 
@@ -223,9 +229,25 @@ func (n *server) hidesEviction() bool {
 func (n *server) guardable() bool { return n.passes("guardable") && !n.crew.uncountable() }
 
 // confirmsInfo reports whether INFO is known to describe the one process that keeps the locks. The
-// evidence is that scripts see its replication id. A proxy can make INFO up: that of Redis Cloud shows the
+// evidence is that a script sees a replication id, and otherwise the same. A proxy can make INFO up: that of Redis Cloud shows the
 // age of the database as its uptime.
-func (n *server) confirmsInfo() bool { return n.passes("confirmation") }
+func (n *server) confirmsInfo() bool { return n.passes("confirmation") && n.contradiction() == "" }
+
+// contradiction says what INFO hides from a client but shows to a script, or returns "".
+func (n *server) contradiction() string {
+	const slack = 60 // seconds between the two readings
+	uptime, shown := n.infoInScript.Int("uptime_in_seconds")
+	replicas, _ := n.infoInScript.Int("connected_slaves")
+	switch id := n.infoInScript["run_id"]; {
+	case n.showsRunID() && info.IsID(id) && id != n.info["run_id"]:
+		return "a script sees another run id"
+	case shown && n.number("uptime_in_seconds") > uptime+slack:
+		return "a script sees a shorter uptime"
+	case replicas > 0 && !n.replicated():
+		return "a script sees replicas"
+	}
+	return ""
+}
 
 // passes reports whether a trial that looks for the replication id has succeeded. If a cluster runs
 // no trial, because of the prefix, a missing permission or an outage, its INFO decides.

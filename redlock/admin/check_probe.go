@@ -28,12 +28,13 @@ type server struct {
 	key    string // of a lock that belongs to this server
 	locker *node.Set
 
-	failed    map[string]error // why it does not do something, by the word of the finding
-	roundTrip time.Duration    // the shortest
-	info      info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
-	clock     roster.Reading
-	watches   string        // the name of a Sentinel's master, if it has only one
-	triedAt   time.Duration // when it replied to the first trial, which shows a pause
+	failed       map[string]error // why it does not do something, by the word of the finding
+	roundTrip    time.Duration    // the shortest
+	info         info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
+	infoInScript info.Fields      // as the trial "confirmation" has seen it
+	clock        roster.Reading
+	watches      string        // the name of a Sentinel's master, if it has only one
+	triedAt      time.Duration // when it replied to the first trial, which shows a pause
 
 	// These follow from what all servers have shown.
 	crew       *crew // of its node
@@ -90,6 +91,10 @@ func (a *Admin) try(ctx context.Context, servers []*server, name string) error {
 		}
 		for i, n := range servers {
 			n.failed[t.what] = cmp.Or(n.failed[t.what], results[i].Err)
+			if t.what == "confirmation" {
+				text, _ := redis.String(results[i].Reply, results[i].Err)
+				n.infoInScript = info.Parse(text)
+			}
 			n.triedAt = cmp.Or(n.triedAt, a.locker.Clock.Elapsed())
 		}
 	}

@@ -2,8 +2,11 @@
 --
 -- KEYS  any lock key, which only selects the server
 -- ARGV  'TIME' to try that command too; otherwise only INFO is tried
--- Reply 1
+-- Reply the text of INFO
 
 if ARGV[1] then redis.call('TIME') end
-if string.find(redis.call('INFO', 'replication'), 'master_replid:0*[1-9a-zA-Z]') then return 1 end
-return redis.error_reply('ERR INFO shows no replication id')
+if not string.find(redis.call('INFO', 'replication'), 'master_replid:0*[1-9a-zA-Z]') then
+  return redis.error_reply('ERR INFO shows no replication id')
+end
+local all = redis.pcall('INFO')
+return type(all) == 'string' and all or ''
