@@ -15,8 +15,9 @@
 //
 // # Signals
 //
-// The program of redlock run has a process group of its own, and the lock is held until the program
-// has ended.
+// The lock is held until the program of redlock run has ended. Without a terminal, the program has a
+// process group of its own. On a terminal, "the group" below means those of its descendants that are
+// in the group of redlock, or in one that the program itself leads.
 //
 //   - HUP, INT, QUIT, TERM, WINCH, CONT and TSTP are passed to that group, and USR1 and USR2 to the
 //     program alone. ABRT and the other signals of a crash are passed on like QUIT.
@@ -25,29 +26,34 @@
 //   - On Linux, descendants that have left the group are awaited too. They receive TERM and CONT
 //     together with the group. If the signal was HUP, INT, QUIT or ABRT, they receive it once the
 //     group has ended. They never receive TSTP.
-//   - On other systems, or without /proc, only the group is stopped, so programs under timeout or
-//     setsid can outlive the lock.
+//   - On other systems, or without /proc, count only on the group being stopped, so programs under
+//     timeout or setsid can outlive the lock.
 //   - After the SIGKILL that ends --grace, redlock waits for the program, and about a second for
 //     its descendants. If the program runs as another user, redlock prints an error and waits for
 //     it.
-//   - If redlock itself gets SIGKILL, a watchdog kills the program's process group. The watchdog is a
-//     /bin/sh that runs beside the program. Descendants that have left the group or changed their user
-//     continue. So do those that began in the first milliseconds, if the SIGKILL comes before the
-//     watchdog has learned of the group. Without /bin/sh, Linux kills only the program, and other systems kill nothing.
+//   - If redlock itself gets SIGKILL, a helper process kills the group. Descendants that have left the
+//     group or changed their user can continue. Without a terminal, the helper is a /bin/sh, and misses
+//     the descendants if the SIGKILL comes in the first milliseconds. If there is no /bin/sh, Linux
+//     kills only the program, and other systems kill nothing.
 //
 // A hung node can delay the end of redlock by two node timeouts, while it cleans up. A failed
 // release is reported on standard error, and the lock then ends with its TTL.
 //
 // # Terminals
 //
-// The program gets the terminal when it first uses it, and Ctrl-C reaches it once. If that leads to
-// status 130, redlock releases the lock and then ends by SIGINT itself, so that a shell script
-// around it stops. If the program had the terminal, redlock also signals its own process group,
-// which the terminal has missed.
+// On a terminal, the program stays in the process group of redlock, as it does under flock. So it has
+// the terminal whenever redlock has it, and shares it with the rest of a pipeline. A signal to the whole
+// group, such as Ctrl-C, reaches it once. If Ctrl-C leads to status 130, redlock releases the lock and
+// then ends by SIGINT itself, so that a shell script around it stops.
 //
-// Ctrl-Z stops both programs, and then nobody renews the lock. If you continue too late, the
-// program is terminated. A pager behind redlock can stop redlock alone, if the program uses the
-// terminal too. If one run is nested in another, Ctrl-Z or fg may have to be repeated.
+// The terminal stops redlock only after the program has stopped, as by Ctrl-Z, and redlock first stops
+// its other descendants. Nobody renews the lock then. A job that is suspended until only --grace is
+// left of its lock is killed, without time to clean up, and redlock ends with status 195 after fg.
+//
+// The helper process is then called lock-monitor. It needs a list of processes, from /proc on Linux and
+// from /bin/ps elsewhere. Without one, redlock prints a warning, and the program cannot use the terminal.
+// The helper cannot always tell the job's orphans from those of a calling script, and may kill these
+// too. On Linux that concerns only a SIGKILL to redlock within a second or so of their start.
 //
 // # Combining flags
 //

@@ -23,10 +23,10 @@ func (i *interruption) status() int {
 	return exitFailed
 }
 
-// ending is how the program ends: by SIGINT if there is an interrupt, or else with the status.
+// ending is how the program ends: by SIGINT if it was interrupted, or else with the status.
 type ending struct {
-	status    int
-	interrupt child.Interrupt
+	status      int
+	interrupted bool
 }
 
 // commandError is the failure of the command that redlock run has run. It is not printed.
@@ -42,9 +42,9 @@ func endingOf(err error, status int) ending {
 	switch {
 	case status != exitSignal+int(syscall.SIGINT):
 	case errors.As(err, &command):
-		return ending{status, command.result.Interrupt}
+		return ending{status, command.result.Interrupted}
 	case errors.As(err, new(*interruption)):
-		return ending{status, child.Interrupted}
+		return ending{status, true}
 	}
 	return ending{status: status}
 }

@@ -36,6 +36,7 @@ func commandLine(t *testing.T, cluster *redlocktest.Cluster, args ...string) *ex
 	require.NoError(t, err)
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), asCommand+"=1", slowMachine)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as under cron, even if the tests have a terminal
 	if cluster != nil {
 		cmd.Env = append(cmd.Env, "REDLOCK_NODES="+strings.Join(cluster.Addrs(), ","))
 	}

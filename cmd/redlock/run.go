@@ -406,7 +406,13 @@ func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *ch
 	result, err := child.Run(held, r.child, child.Options{
 		Grace:   r.grace,
 		Signals: signals,
-		MayGoOn: func() bool { return held.Err() == nil && lock.Validity() > r.grace },
+		TimeLeft: func() time.Duration {
+			if held.Err() != nil {
+				return 0
+			}
+			return lock.Validity() - r.grace
+		},
+		NoTerminal: func(err error) { r.warnings.Warn("the command cannot use the terminal", "reason", err) },
 		Trouble: func(err error) {
 			r.log.Error("the command cannot be signalled", "names", lock.Names(), "lock_held", lock.Err() == nil, "reason", err)
 		},
@@ -417,7 +423,7 @@ func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *ch
 	case err != nil:
 		return result, withStartStatus(err)
 	case result.Stopped:
-		return result, fmt.Errorf("%w; the command was stopped", context.Cause(held))
+		return result, fmt.Errorf("%w; the command was stopped", cmp.Or(context.Cause(held), lock.Err(), errRunningOut))
 	}
 	return result, nil
 }

@@ -495,7 +495,6 @@ func TestKillingTheGroupOfRedlockKillsTheChildrenOfTheCommand(t *testing.T) {
 	t.Parallel()
 	cmd := commandLine(t, redlocktest.Start(t, 1), "run", "job", "--", "sh", "-c",
 		`trap 'echo attended' USR1; sleep 60 & echo ready; wait; wait`)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p := startCommand(t, cmd)
 	p.line()
 	p.signal(syscall.SIGUSR1) // When this has been passed on, the watchdog knows the group.

@@ -1,6 +1,5 @@
-// Package child runs a command that must not outlive its right to run: in a
-// process group of its own, which is stopped as a whole when the time has come. On Linux, so are
-// the descendants that have left the group.
+// Package child runs a command that must not outlive its right to run. When the time has come, it is
+// stopped together with its descendants.
 //
 // Apart from that the command should not notice that somebody stands between
 // it and its caller: it has the caller's standard input and output, gets every
@@ -18,16 +17,17 @@ var ErrUnsupported = errors.New("this system has no process groups: a command an
 
 // Options of [Run].
 type Options struct {
-	// Grace is how long the group has between SIGTERM and SIGKILL.
+	// Grace is how long the job has between SIGTERM and SIGKILL.
 	Grace time.Duration
-	// Signals are passed on to the group.
+	// Signals are passed on to the job.
 	Signals *Signals
-	// MayGoOn is asked before a group that was stopped from the terminal is
-	// continued. If it says no, the group stays stopped until the context of
-	// Run has ended, and is ended then.
-	MayGoOn func() bool
-	// Trouble is told when the group cannot be sent a signal.
+	// TimeLeft returns for how long the job may still run before its Grace begins, unless that is prolonged.
+	// A job is not continued after that time, and is killed if the terminal has suspended it.
+	TimeLeft func() time.Duration
+	// Trouble is told when the job cannot be sent a signal.
 	Trouble func(error)
+	// NoTerminal is told why the job cannot use the terminal that this process has.
+	NoTerminal func(error)
 }
 
 // Result says how a command ended.
@@ -35,18 +35,8 @@ type Result struct {
 	// Status is the exit status of the command, or 128 + n if signal n ended
 	// it.
 	Status int
-	// Stopped says that the context ended first, and Run stopped what was left of the group.
+	// Stopped says that the context or the time ended first, and Run stopped what was left of the job.
 	Stopped bool
-	// Interrupt says whether the command got SIGINT, as far as this process can tell.
-	Interrupt Interrupt
+	// Interrupted says that this process has got SIGINT, and so has the command.
+	Interrupted bool
 }
-
-// Interrupt says whom a SIGINT has reached.
-type Interrupt int
-
-// The kinds of [Interrupt].
-const (
-	NotInterrupted   Interrupt = iota
-	Interrupted                // this process, which passes it on if there is a command
-	InterruptedAlone           // only the command, which has died of it while it had the terminal
-)

@@ -7,5 +7,11 @@ import "syscall"
 // dieWithParent does nothing: only Linux tells a command of its parent's end.
 func dieWithParent(*syscall.SysProcAttr) {}
 
+// canAdopt says whether adoptOrphans works.
+const canAdopt = false
+
 // adoptOrphans does nothing: process 1 reaps them.
 func adoptOrphans() {}
+
+// stopSelf returns when this process has been stopped and continued.
+func stopSelf() { _ = syscall.Kill(syscall.Getpid(), syscall.SIGSTOP) }

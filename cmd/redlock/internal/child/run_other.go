@@ -10,8 +10,8 @@ import (
 // Run returns [ErrUnsupported].
 func Run(context.Context, *exec.Cmd, Options) (Result, error) { return Result{}, ErrUnsupported }
 
-// Raise does nothing here.
-func (Interrupt) Raise() {}
+// RaiseInterrupt does nothing here.
+func RaiseInterrupt() {}
 
 // Signals collects the signals that are meant for the command.
 type Signals struct{}

@@ -40,7 +40,7 @@ func (o *output) Write(p []byte) (int, error) {
 
 // run runs a shell script. Its tests must not be parallel: signals are for the
 // whole process.
-func run(ctx context.Context, t *testing.T, script string, goOn func() bool) (child.Result, string) {
+func run(ctx context.Context, t *testing.T, script string, timeLeft time.Duration) (child.Result, string) {
 	t.Helper()
 	signals, err := child.Listen()
 	require.NoError(t, err)
@@ -57,21 +57,27 @@ func run(ctx context.Context, t *testing.T, script string, goOn func() bool) (ch
 	result, err := child.Run(ctx, cmd, child.Options{
 		Grace:   grace,
 		Signals: signals,
-		MayGoOn: goOn,
-		Trouble: func(err error) { t.Error(err) },
+		// Every command gets to start.
+		TimeLeft: func() time.Duration {
+			if cmd.Process == nil {
+				return plenty
+			}
+			return timeLeft
+		},
+		NoTerminal: func(err error) { t.Error(err) },
+		Trouble:    func(err error) { t.Error(err) },
 	})
 	require.NoError(t, err)
 	return result, out.text.String()
 }
 
-func always() bool { return true }
-func never() bool  { return false }
+const plenty = time.Hour
 
 func TestTheResultIsWhatAShellWouldSay(t *testing.T) {
 	for script, want := range map[string]int{
 		"exit 0": 0, "exit 3": 3, "exit 255": 255, "kill -TERM $$": 143, "kill -KILL $$": 137,
 	} {
-		result, _ := run(t.Context(), t, script, always)
+		result, _ := run(t.Context(), t, script, plenty)
 		assert.Equal(t, child.Result{Status: want}, result, script)
 	}
 }
@@ -82,7 +88,7 @@ func TestWhoDoesNotEndWhenTheContextDoesIsKilledAfterTheGracePeriod(t *testing.T
 		"echo ready; exec sleep 1000":                                 {Status: 128 + 15, Stopped: true},
 		"trap '' TERM; echo ready; while :; do sleep 0.1; done":       {Status: 128 + 9, Stopped: true},
 	} {
-		result, _ := run(t.Context(), t, script, always)
+		result, _ := run(t.Context(), t, script, plenty)
 		assert.Equal(t, want, result, script)
 	}
 }
@@ -90,10 +96,10 @@ func TestWhoDoesNotEndWhenTheContextDoesIsKilledAfterTheGracePeriod(t *testing.T
 // The command stops itself, and SIGCONT is passed on to it, or not.
 func TestAStoppedCommandIsContinuedOnlyIfItMayGoOn(t *testing.T) {
 	for _, test := range []struct {
-		goOn  func() bool
-		want  string
-		limit time.Duration
-	}{{always, "went on\n", time.Minute}, {never, "", 2 * time.Second}} {
+		timeLeft time.Duration
+		want     string
+		limit    time.Duration
+	}{{plenty, "went on\n", time.Minute}, {0, "", 2 * time.Second}} {
 		ctx, cancel := context.WithTimeout(t.Context(), test.limit)
 		again := time.NewTicker(50 * time.Millisecond)
 		done := make(chan struct{})
@@ -107,7 +113,7 @@ func TestAStoppedCommandIsContinuedOnlyIfItMayGoOn(t *testing.T) {
 				}
 			}
 		}()
-		_, out := run(ctx, t, "kill -STOP $$; echo went on", test.goOn)
+		_, out := run(ctx, t, "kill -STOP $$; echo went on", test.timeLeft)
 		cancel()
 		<-done
 		again.Stop()
@@ -119,6 +125,8 @@ func TestACommandThatCannotBeStartedIsAnError(t *testing.T) {
 	signals, err := child.Listen()
 	require.NoError(t, err)
 	defer signals.Close()
-	_, err = child.Run(t.Context(), exec.Command("./no-such-command"), child.Options{Signals: signals})
+	_, err = child.Run(t.Context(), exec.Command("./no-such-command"), child.Options{
+		Signals: signals, TimeLeft: func() time.Duration { return plenty },
+	})
 	require.ErrorIs(t, err, os.ErrNotExist)
 }

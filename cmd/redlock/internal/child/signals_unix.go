@@ -11,11 +11,16 @@ import (
 // Signals collects the signals that are meant for the command. Those that may
 // end it are collected before there is one, so that none falls into a gap; the
 // others have no meaning before, or their usual one, such as Ctrl-Z.
-type Signals struct{ c chan os.Signal }
+type Signals struct {
+	c     chan os.Signal
+	stops chan os.Signal // for those that stop a process; nil before there is a command
+}
 
 var (
 	ending = []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM}
-	others = []os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGCONT, syscall.SIGTSTP}
+	others = []os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGCONT}
+	// stopping are the signals with which a terminal stops a process group.
+	stopping = []os.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU}
 )
 
 // crashing are the other signals that end a Go program when they are sent to it, as by a watchdog.
@@ -50,6 +55,14 @@ func (s *Signals) collect(signals []os.Signal) {
 	}
 }
 
+func (s *Signals) collectStops(signals ...os.Signal) {
+	s.stops = make(chan os.Signal, len(signals))
+	signal.Notify(s.stops, signals...)
+}
+
 // Close gives the signals their usual effect again, but for SIGPIPE: there may be something to write yet, and the
 // exit status still matters.
-func (s *Signals) Close() { signal.Stop(s.c) }
+func (s *Signals) Close() {
+	signal.Stop(s.c)
+	signal.Stop(s.stops)
+}

@@ -4,117 +4,106 @@ package child
 
 import (
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
-	"unsafe"
 )
 
-// terminal is the controlling terminal; nil if there is none. It sends what is
-// typed (Ctrl-C, Ctrl-Z) to its foreground group, and stops who reads from it
-// without being in that.
+// A terminal belongs to one process group at a time. So on a terminal the command stays in our group,
+// as it would under flock. It then shares the terminal with the rest of a pipeline, and gets Ctrl-C,
+// Ctrl-Z and the shell's fg by itself.
 //
-// The command's group gets the foreground when it first asks for it, by being
-// stopped for reading: until then it stays with this process and with the rest
-// of the pipeline that it may be part of, and Ctrl-C is passed on. So the
-// command is told once, either way.
-type terminal struct {
-	fd   int
-	home int  // our own process group
-	lent bool // the foreground belongs to the command
-}
+// We catch the signals with which the terminal stops that group, because the lock must be renewed for as
+// long as the job runs. This file stops us once the job has stopped.
 
-func openTerminal() *terminal {
-	fd, err := syscall.Open("/dev/tty", syscall.O_RDWR|syscall.O_CLOEXEC|syscall.O_NOCTTY, 0)
+// hasTerminal reports whether this process has a controlling terminal. It may be in the background.
+func hasTerminal() bool {
+	fd, err := syscall.Open("/dev/tty", syscall.O_RDONLY|syscall.O_CLOEXEC|syscall.O_NOCTTY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return nil
+		return false
 	}
-	// From the background, setting the foreground group would stop us, and so
-	// would a message. Not before the command was started: it would inherit
-	// this.
-	signal.Ignore(syscall.SIGTTOU)
-	return &terminal{fd: fd, home: syscall.Getpgrp()}
+	_ = syscall.Close(fd) // Nothing was written.
+	return true
 }
 
-// isWith reports whether the group is in the foreground.
-func (t *terminal) isWith(group int) bool { return t != nil && t.foreground() == group }
+// hasJobControl reports whether a shell can continue our group. The session's first group has none above it.
+func hasJobControl() bool {
+	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, 0, 0, 0)
+	return int(session) != syscall.Getpgrp()
+}
 
-// takeBack takes the foreground back from the group, so that Ctrl-C reaches us.
-func (t *terminal) takeBack(group int) {
-	if t == nil {
+// A suspension is the progress of a job towards being suspended.
+type suspension struct {
+	// wanted says that the terminal has told the job to stop. Without that, a command that has stopped
+	// will be continued by whoever has stopped it.
+	wanted bool
+	// halted says that the command has stopped or ended.
+	halted bool
+	// settleBy is when we stop waiting for the other processes to stop by themselves.
+	settleBy time.Time
+	recheck  <-chan time.Time
+}
+
+// settling is how long a program may take to restore the terminal before it stops itself. If we stopped
+// it in between, it would stop again after fg.
+const settling = 250 * time.Millisecond
+
+// suspendIfDue suspends the job and this process if the terminal wants that, and the command has
+// stopped. It returns when they are continued. The job is killed if that is too late.
+func (j *job) suspendIfDue() {
+	s := &j.suspension
+	s.recheck = nil
+	if j.monitor == nil || !s.wanted || !s.halted || j.TimeLeft() <= 0 {
 		return
 	}
-	t.lent = false
-	if t.isWith(group) {
-		t.setForeground(t.home)
+	running := slices.DeleteFunc(j.family.members(), func(p process) bool { return !p.runs() || p.isMonitor() })
+	if s.settleBy.IsZero() {
+		s.settleBy = time.Now().Add(settling)
 	}
-}
-
-func (t *terminal) close(group int) {
-	t.takeBack(group)
-	if t != nil {
-		_ = syscall.Close(t.fd) // nothing was written
-	}
-}
-
-// foreground returns the foreground group, 0 if there is none to be had.
-func (t *terminal) foreground() int {
-	var group int32
-	_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(t.fd), syscall.TIOCGPGRP, uintptr(unsafe.Pointer(&group)))
-	if errno != 0 {
-		return 0
-	}
-	return int(group)
-}
-
-// setForeground has no error to return: if the terminal has gone, or the
-// group, there is nothing to be set.
-func (t *terminal) setForeground(group int) {
-	id := int32(group)
-	_, _, _ = syscall.Syscall(syscall.SYS_IOCTL, uintptr(t.fd), syscall.TIOCSPGRP, uintptr(unsafe.Pointer(&id)))
-}
-
-// paused does what is to be done when a signal has stopped the command.
-func (j *job) paused(by syscall.Signal) {
-	t := j.tty
 	switch {
-	case t == nil:
-		return // by somebody who will continue it
-	case (by == syscall.SIGTTIN || by == syscall.SIGTTOU) && t.foreground() == t.home:
-		t.lent = true
-		j.resume()
-	case by == syscall.SIGSTOP && t.foreground() != j.group:
-		return
+	case slices.ContainsFunc(running, func(p process) bool { return p.id == j.leader }):
+		s.halted = false // It has been continued meanwhile.
+		s.settleBy = time.Time{}
+	case slices.ContainsFunc(running, j.inGroup) && time.Now().Before(s.settleBy):
+		s.recheck = time.After(settling / 25)
+	case !hasJobControl():
+		j.send(syscall.SIGCONT)
+		*s = suspension{halted: j.ended}
 	default:
 		j.suspend()
+		*s = suspension{halted: j.ended}
 	}
 }
 
-// suspension is longer than it takes to be stopped, or to learn of being continued.
-const suspension = 50 * time.Millisecond
-
-// suspend stops this process and the rest of its group, as the terminal would
-// have if the command had been among them: the shell wants its terminal back.
-// The SIGCONT that continues us then resumes the command. Without such a shell
-// the system does not stop us, and a timer stands in for the signal. Only one of
-// them may resume the command, because a second SIGCONT would cancel the next Ctrl-Z.
-//
-// Not by SIGTSTP: that is passed on, and the Go runtime keeps a signal that it
-// has ever caught from having its own effect.
 func (j *job) suspend() {
-	_ = j.signalAll(syscall.SIGSTOP)     // those who ignore what has stopped the command
-	_ = syscall.Kill(0, syscall.SIGTTIN) // we are there
-	time.Sleep(suspension)               // The timer must not run while we are stopped.
-	j.notSuspended = time.After(suspension)
-}
+	// An inner run stops itself once its command has stopped, and its monitor must go on.
+	inner := make(map[int]bool)
+	for _, p := range j.family.members() {
+		if p.isMonitor() {
+			inner[p.id] = true
+			inner[p.parent] = true
+		}
+	}
+	_ = j.family.signal(syscall.SIGSTOP, func(p process) bool { return !inner[p.id] })
+	j.Signals.stopRestOfGroup()
+	j.askMonitor(request{Suspended: true})
+	stopSelf()
 
-// resume continues the command, unless too much time has passed.
-func (j *job) resume() {
-	j.notSuspended = nil
-	if !j.MayGoOn() {
+	if j.askMonitor(request{}).Killed || j.TimeLeft() <= 0 {
+		j.result.Stopped = true
+		j.kill()
 		return
 	}
-	if j.tty != nil && j.tty.lent && j.tty.isWith(j.tty.home) {
-		j.tty.setForeground(j.group)
-	}
-	j.send(syscall.SIGCONT)
+	// The shell has continued our group. We may never see its SIGCONT, which the next Ctrl-Z discards.
+	j.report(syscall.SIGCONT, j.signal(syscall.SIGCONT, func(p process) bool { return p.group != j.family.shared }))
+}
+
+// stopRestOfGroup stops the others in our process group. The shell takes the terminal back only if all of
+// a pipeline has stopped, and the command may have stopped only itself. It also drops the stop signals
+// that we have not read yet, which would otherwise suspend the job again after fg.
+func (s *Signals) stopRestOfGroup() {
+	signal.Stop(s.stops)
+	signal.Ignore(stopping...)
+	_ = syscall.Kill(0, syscall.SIGTSTP)
+	s.collectStops(stopping...)
 }

@@ -1,0 +1,68 @@
+package child
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// ownProgram works even after an upgrade has replaced the file.
+func ownProgram() (string, error) { return "/proc/self/exe", nil }
+
+// listProcesses returns nothing if there is no /proc, or its ids are those of another namespace.
+func listProcesses() (all []process) {
+	if self, ok := readProcess("self"); !ok || self.id != os.Getpid() {
+		return nil
+	}
+	entries, _ := os.ReadDir("/proc") // A part of the list is better than none.
+	for _, entry := range entries {
+		if p, ok := readProcess(entry.Name()); ok && strconv.Itoa(p.id) == entry.Name() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// parseStat parses /proc/ID/stat. The name in its parentheses may contain any character.
+func parseStat(stat string) (p process, ok bool) {
+	id, rest, _ := strings.Cut(stat, " (")
+	end := strings.LastIndexByte(rest, ')')
+	fields := strings.Fields(rest[end+1:])
+	if end < 0 || len(fields) < 20 {
+		return p, false
+	}
+	ok = true
+	number := func(text string) int {
+		n, err := strconv.ParseInt(text, 10, 64)
+		ok = ok && err == nil
+		return int(n)
+	}
+	p = process{
+		id: number(id), parent: number(fields[1]), group: number(fields[2]), start: number(fields[19]),
+		state: fields[0][0], name: rest[:end],
+	}
+	return p, ok && p.id > 0
+}
+
+func readProcess(name string) (process, bool) {
+	stat, _ := os.ReadFile("/proc/" + name + "/stat") // It may have ended.
+	return parseStat(string(stat))
+}
+
+// signal sends s to p, unless p has ended.
+func (p process) signal(s syscall.Signal) error {
+	handle, err := os.FindProcess(p.id)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = handle.Release() }()
+	if now, ok := readProcess(strconv.Itoa(p.id)); !ok || now.start != p.start {
+		return nil
+	}
+	if err := handle.Signal(s); !errors.Is(err, os.ErrProcessDone) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,238 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+func TestCtrlZStopsTheWaitForALock(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 3)
+	for i := range cluster.Len() {
+		cluster.Node(i).Set("job", "another's", time.Hour)
+	}
+	screen, p := onTerminal(t, cluster, jobControl("", "echo ran"))
+	require.Eventually(t, func() bool { return cluster.Node(0).Commands() > 0 }, eventually, time.Millisecond)
+	screen.send(ctrlZ)
+	screen.await("stopped with 148", 1) // 128 + SIGTSTP
+	for i := range cluster.Len() {
+		cluster.Node(i).Delete("job")
+	}
+	screen.send("continue\n")
+	screen.await("ended with 0", 1)
+	assert.Contains(t, screen.shown.String(), "ran\r\n", "which was not stopped at its start")
+	assert.Equal(t, 0, p.status())
+}
+
+const (
+	ctrlC = "\x03"
+	ctrlZ = "\x1a"
+)
+
+// nested is a run within a run, which goes before "job".
+const nested = `outer -- env ` + asCommand + `=1 "$R" run `
+
+func TestTheCommandHasTheTerminalFromItsStart(t *testing.T) {
+	t.Parallel()
+	cluster := redlocktest.Start(t, 1)
+	const run = `"$R" run job -- sh -c 'set -- $(cat /proc/$$/stat); echo "in front: $(($5 == $8))"'`
+	for _, line := range []string{run, "set -m; " + run + "; :", "set -m; : | " + run + " | cat"} {
+		screen, p := onTerminal(t, cluster, line)
+		screen.await("in front: 1", 1)
+		assert.Equal(t, exitOK, p.status())
+	}
+}
+
+func TestOnATerminalEachSignalReachesTheCommandOnce(t *testing.T) {
+	t.Parallel()
+	const job = ` sh -c 'trap "echo told" INT; echo ready; while :; do sleep 0.1; done'`
+	for name, test := range map[string]struct {
+		run   string
+		typed bool
+	}{
+		"Ctrl-C":                         {"job --", true},
+		"Ctrl-C, nested":                 {nested + "job --", true},
+		"Ctrl-C, in a group of its own":  {"job -- setsid", true},
+		"kill of redlock alone":          {"job --", false},
+		"kill of an outer redlock alone": {nested + "job --", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := redlocktest.Start(t, 1)
+			screen, p := onTerminal(t, cluster, `"$R" run `+test.run+job)
+			screen.await("ready", 1)
+			for i := 1; i <= 3; i++ {
+				if test.typed {
+					screen.send(ctrlC)
+				} else {
+					p.signal(syscall.SIGINT)
+				}
+				screen.await("told", i)
+			}
+			time.Sleep(300 * time.Millisecond) // for more of them, which would be wrong
+			assert.Equal(t, 3, strings.Count(screen.shown.String(), "told"), screen.shown.String())
+			p.signal(syscall.SIGTERM)
+			assert.Equal(t, 128+15, p.status())
+			requireFree(t, cluster)
+		})
+	}
+}
+
+// jobControl is a shell that says when redlock run was stopped, and continues it when a line is typed.
+func jobControl(args, command string) string {
+	return `set -m
+"$R" run ` + args + ` job -- sh -c '` + command + `'
+echo "stopped with $?"; read line; fg >/dev/null; echo "ended with $?"`
+}
+
+// suspend types Ctrl-Z, and waits for the shell of jobControl.
+func (s *terminal) suspend() {
+	s.t.Helper()
+	s.send(ctrlZ)
+	s.await("stopped with 147", 1) // 128 + SIGSTOP
+}
+
+func TestCtrlZStopsTheCommandAndGivesTheTerminalBack(t *testing.T) {
+	t.Parallel()
+	// The step ignores an interrupted read. It stops itself late, as a program that restores the terminal does.
+	const reads = `echo ready; until read line; do :; done; echo and $line; exit 4`
+	for name, test := range map[string]struct{ args, job string }{
+		"plain":                   {"", reads},
+		"nested":                  {nested, reads},
+		"it stops itself, as top": {"", `trap "kill -STOP $$" TSTP; ` + reads},
+		"its child stops itself":  {"", `(trap "trap - TSTP; sleep 0.02; kill -TSTP 0" TSTP; ` + reads + `); exit $?`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := redlocktest.Start(t, 1)
+			screen, p := onTerminal(t, cluster, jobControl(test.args, test.job))
+			screen.await("ready", 1)
+			screen.suspend()
+			screen.send("continue\nmore\n")
+			screen.await("and more", 1)
+			screen.await("ended with 4", 1)
+			assert.Equal(t, 0, p.status())
+			requireFree(t, cluster)
+		})
+	}
+}
+
+// A Ctrl-Z right after fg discards the SIGCONT that redlock has not read, and a second SIGCONT would cancel the Ctrl-Z.
+func TestCtrlZRightAfterFgIsNotLost(t *testing.T) {
+	t.Parallel()
+	const rounds = 20
+	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
+"$R" run job -- sh -c 'for i in $(seq 20); do kill -TSTP 0; done; exit 4'
+`+strings.Repeat("echo stopped with $?; fg >/dev/null\n", rounds)+"exit $?")
+	assert.Equal(t, 4, p.status())
+	screen.await("stopped with 147", rounds)
+}
+
+func TestRedlockGoesOnIfOnlyItsCommandIsContinued(t *testing.T) {
+	t.Parallel()
+	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")
+	screen, p := onTerminal(t, cluster, `set -m
+"$R" run job -- sh -c 'echo $$ >`+file+`; kill -TSTP 0; while grep -q "(stopped)" /proc/$PPID/status; do sleep 0.1; done; echo "both" "run"'
+kill -CONT $(cat `+file+`); read line`)
+	screen.await("both run", 1)
+	requireFree(t, cluster)
+	screen.send("\n")
+	assert.Equal(t, 0, p.status())
+}
+
+// Without job control nobody would continue redlock.
+func TestACommandThatStopsIsContinuedIfTheShellHasNoJobControl(t *testing.T) {
+	t.Parallel()
+	_, p := onTerminal(t, redlocktest.Start(t, 1), `"$R" run job -- sh -c 'trap "kill -STOP $$" TSTP; kill -TSTP 0; exit 4'`)
+	assert.Equal(t, 4, p.status())
+}
+
+func TestTheTerminalDoesNotStopRedlockWhileItsCommandRunsOn(t *testing.T) {
+	t.Parallel()
+	_, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
+"$R" run job -- sh -c 'trap "" TSTP TTIN TTOU; for s in TSTP TTIN TTOU; do kill -$s 0; sleep 0.1; done; exit 4'; exit $?`)
+	assert.Equal(t, 4, p.status())
+}
+
+func TestACommandThatWasSuspendedForTooLongIsKilledBeforeItsLockEnds(t *testing.T) {
+	t.Parallel()
+	const short = "--ttl 8s --grace 1s"
+	for name, args := range map[string]string{
+		"plain": short, "nested": nested + short,
+		"nested in a shell, which stops first": `outer -- sh -c '"$@"; exit $?' sh env ` + asCommand + `=1 "$R" run ` + short,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster, file := redlocktest.Start(t, 3), filepath.Join(t.TempDir(), "id")
+			screen, p := onTerminal(t, cluster, jobControl(args,
+				`(trap "" TERM TSTP; read id rest </proc/self/stat; echo $id >`+file+`; echo ready; exec sleep 60) & wait`))
+			screen.await("ready", 1)
+			screen.suspend()
+			require.True(t, isAlive(t, file))
+			require.Eventually(t, func() bool { return len(cluster.Holders("job")) == 0 }, eventually, 10*time.Millisecond)
+			assert.False(t, isAlive(t, file), "fg would continue it at once")
+			screen.send("continue\n")
+			screen.await("ended with 195", 1)
+			assert.Equal(t, 0, p.status())
+			assert.Contains(t, screen.shown.String(), "renewed in time, so the lock is lost")
+		})
+	}
+}
+
+func TestOnATerminalACommandRunsForLongerThanItsTTL(t *testing.T) {
+	t.Parallel()
+	_, p := onTerminal(t, redlocktest.Start(t, 1), `"$R" run --ttl 6s job -- sleep 7`)
+	assert.Equal(t, exitOK, p.status())
+}
+
+// isAlive reports whether the process whose id is in a file exists, and is no zombie.
+func isAlive(t *testing.T, file string) bool {
+	t.Helper()
+	id, err := os.ReadFile(file)
+	require.NoError(t, err)
+	stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(id)) + "/stat")
+	return err == nil && !strings.Contains(string(stat), ") Z ")
+}
+
+func TestOnATerminalTheJobIsKilledAndNobodyElseInItsGroup(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]string{"lost lock": "195", "SIGKILL": "137"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster, dir := redlocktest.Start(t, 1), t.TempDir()
+			// The caller's own orphan begins after the job. The job's last orphan begins just before the end.
+			screen, p := onTerminal(t, cluster, `cd `+dir+`
+"$R" run --grace 100ms job -- sh -c 'trap "" TERM; sleep 60 & echo $! >child; echo >began
+	until [ -e go ]; do sleep 0.01; done; (env -i sleep 60 & echo $! >orphan); echo ready; wait' &
+until [ -e began ]; do sleep 0.01; done; (sleep 60 & echo $! >neighbour)
+read line; echo >go; read line; [ "$line" = SIGKILL ] && kill -KILL $!; wait $!; echo "ended with $?"; read line`)
+			require.Eventually(t, func() bool { return fileExists(filepath.Join(dir, "neighbour")) }, eventually, 10*time.Millisecond)
+			time.Sleep(5 * time.Second) // The monitor looks for new neighbours every second, unless the machine is busy.
+			screen.send("go\n")
+			screen.await("ready", 1)
+			screen.send(name + "\n")
+			if name == "lost lock" {
+				cluster.Node(0).Delete("job")
+			}
+			screen.await("ended with "+end, 1)
+			require.Eventually(t, func() bool {
+				return !isAlive(t, filepath.Join(dir, "child")) && !isAlive(t, filepath.Join(dir, "orphan"))
+			}, eventually, 10*time.Millisecond)
+			assert.True(t, isAlive(t, filepath.Join(dir, "neighbour")))
+			screen.send("\n")
+			assert.Equal(t, 0, p.status())
+		})
+	}
+}
+
+func fileExists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
