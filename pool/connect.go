@@ -72,8 +72,8 @@ func (p *Pool) connectWithRetries(ctx context.Context, open func(context.Context
 		})
 		l, err := group.Await(slow)
 		if pending := errors.Is(err, hedge.ErrPending); pending && p.config.Clock.Elapsed()-began >= slow {
-			p.yield()
-			failed(p.unlessStarved(p.dialer.connectTimeout()))
+			p.lag.yield()
+			failed(p.lag.explain(p.dialer.connectTimeout()))
 		} else if !pending && err != nil && group.Running() {
 			failed(err)
 			l, err = group.Await(jittered(maxPause))
@@ -140,6 +140,19 @@ func (p *Pool) connected(l *link, err error) bool {
 		tell()
 	}
 	return true
+}
+
+// identifyLocked stores the identity of a new link's server, and reports a quarantine that this begins.
+func (p *Pool) identifyLocked(l *link) {
+	var last *Identity
+	if p.connects > 1 || l.seamless {
+		last = &p.identity
+	}
+	quarantine := p.restart.connected(l, last)
+	p.identity = l.identity
+	if quarantine > 0 {
+		p.reportLocked(Change{Kind: Quarantined, For: quarantine})
+	}
 }
 
 // goIdle gives a new link back if nobody has used the pool for long, and reports whether it did. Its

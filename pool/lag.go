@@ -3,54 +3,69 @@ package pool
 import (
 	"fmt"
 	"runtime"
+	"sync/atomic"
 	"time"
+
+	"github.com/redquorum/go-redlock/clock"
 )
 
+// schedulerLag measures how long this process's goroutines wait for a processor. It needs no mutex.
+//
 // In a busy process, a timer fires before the goroutines that the network has woken get their turn.
 // So whoever is about to report a timeout yields first, and learns how long a turn takes.
+type schedulerLag struct {
+	clock       clock.Clock
+	nodeTimeout time.Duration
+	recent      atomic.Int64 // a time.Duration
+}
 
 // minLag is what a goroutine of any process may have to wait now and then.
 const minLag = 100 * time.Millisecond
 
-// yield lets the goroutines run that are ready.
-func (p *Pool) yield() {
-	began := p.config.Clock.Elapsed()
+// yield lets the goroutines run that are ready, and measures how long that takes.
+func (s *schedulerLag) yield() {
+	began := s.clock.Elapsed()
 	runtime.Gosched()
-	p.lag.Store(max(int64(p.config.Clock.Elapsed()-began), p.lag.Load()/2)) // One lucky turn says little.
+	took := s.clock.Elapsed() - began
+	// One lucky turn says little, so the estimate falls by half at most.
+	s.recent.Store(max(int64(took), s.recent.Load()/2))
 }
 
-// starved reports whether recent yields took so long that a timeout says little about the node.
-func (p *Pool) starved() bool { return time.Duration(p.lag.Load()) > max(p.config.Timeout/2, minLag) }
+// excessive returns the lag if it is so long that a timeout says little about the node, and otherwise 0.
+func (s *schedulerLag) excessive() time.Duration {
+	lag := time.Duration(s.recent.Load())
+	if lag <= max(s.nodeTimeout/2, minLag) {
+		return 0
+	}
+	return lag
+}
 
-// yieldToBatch lets other goroutines run, so that their calls share a system call. A starved process
-// cannot afford that wait.
-func (p *Pool) yieldToBatch() {
-	if !p.starved() {
+// yieldToBatch lets other goroutines run, so that their calls share a system call. A process that
+// lacks CPU cannot afford that wait.
+func (s *schedulerLag) yieldToBatch() {
+	if s.excessive() == 0 {
 		runtime.Gosched()
 	}
 }
 
-// withoutLag returns how much of a round trip is the node's, rather than the reader's wait for a processor.
-func (p *Pool) withoutLag(took time.Duration) time.Duration {
-	if p.starved() {
-		return max(took-time.Duration(p.lag.Load()), 0)
-	}
-	return took
+// subtractFrom returns how much of a round trip is the node's, rather than the reader's wait for a processor.
+func (s *schedulerLag) subtractFrom(took time.Duration) time.Duration {
+	return max(took-s.excessive(), 0)
 }
 
-// unlessStarved returns a timeout, or the reason for it if that is in this process.
-func (p *Pool) unlessStarved(timeout error) error {
-	if p.starved() {
-		return starvedError{time.Duration(p.lag.Load())}
+// explain returns a timeout, or the lag if that is its likely cause.
+func (s *schedulerLag) explain(timeout error) error {
+	if lag := s.excessive(); lag > 0 {
+		return lagError{lag}
 	}
 	return timeout
 }
 
-// starvedError is [ErrTimeout] in a process that lacks CPU.
-type starvedError struct{ lag time.Duration }
+// lagError is [ErrTimeout] in a process that lacks CPU.
+type lagError struct{ lag time.Duration }
 
-func (e starvedError) Error() string {
+func (e lagError) Error() string {
 	return fmt.Sprintf("this process is short of CPU: its goroutines wait %v for a processor", e.lag.Round(minLag))
 }
 
-func (starvedError) Unwrap() error { return ErrTimeout }
+func (lagError) Unwrap() error { return ErrTimeout }

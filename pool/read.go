@@ -13,7 +13,7 @@ func (p *Pool) read(l *link) {
 	if l.wire != nil {
 		l.wire.taken = l.wire.framing.replies // those of the handshake
 		// First let those run who have their replies: they write, and one system call reads several answers.
-		l.wire.beforeRead = p.yieldToBatch
+		l.wire.beforeRead = p.lag.yieldToBatch
 	}
 	for p.readReply(l) {
 		p.lend(l)
@@ -55,13 +55,13 @@ func (p *Pool) replied(l *link, result Result) bool {
 		p.noteRedirect(kind)
 		l.mayBeNew = l.mayBeNew || kind == refusal.Busy || kind == refusal.NoScript
 		if kind == refusal.ReadOnly { // Other errors may be those of a proxy.
-			p.heardLocked(l, c.sent)
+			p.restart.heard(l, c.sentAt)
 		}
 		retried = p.retryRefusedLocked(l, c, kind)
 		result.Err = p.transientLocked(l, kind, p.pausedLocked(l, &c, kind, result.Err))
 	} else {
 		l.accepted = true
-		p.heardLocked(l, c.sent)
+		p.restart.heard(l, c.sentAt)
 		if _, granted := result.Reply.(int64); granted && c.acquires() {
 			p.wasMaster = true
 			retried = p.verifyLateGrantLocked(&c, result)
@@ -79,6 +79,32 @@ func (p *Pool) replied(l *link, result Result) bool {
 		c.To.Deliver(c.Node, result)
 	}
 	return true
+}
+
+// timeReplyLocked updates the window, the round trip and the node's health when c gets its reply.
+func (p *Pool) timeReplyLocked(l *link, c *Call) {
+	w := &p.window
+	isSample := l.replies == w.sample
+	if isSample || w.base == 0 {
+		now := p.config.Clock.Elapsed()
+		w.observe(now-c.sentAt, p.config.Timeout)
+		if isSample {
+			w.measured(now, p.lag.subtractFrom(now-c.sentAt), p.config.Timeout)
+		}
+	}
+	if c.late {
+		p.lateReplyLocked(l)
+		return
+	}
+	waitedForLink := c.Began < max(l.since, l.resumedAt, l.unblockedAt)
+	if waitedForLink || c.resent {
+		return // Its time is more than one round trip.
+	}
+	if p.roundTrip.countReply() {
+		now := p.config.Clock.Elapsed()
+		w.observe(now-c.sentAt, p.config.Timeout)
+		p.roundTrip.add(now - c.Began)
+	}
 }
 
 // skipAskingLocked reports whether the next reply is that to the ASKING before a call.
@@ -141,7 +167,10 @@ func (p *Pool) transientLocked(l *link, kind refusal.Kind, err error) error {
 // that were started later and are not in flight yet.
 func (p *Pool) requeueLocked(c Call) {
 	now := p.config.Clock.Elapsed()
-	c.resent, c.late, c.deadline = true, false, now+p.config.Timeout+p.setupTimeLocked(&c)
+	c.resent = true
+	c.deadline = now + p.config.Timeout + p.setupTimeLocked(&c)
+	c.lateAt = 0
+	c.late = false
 	if p.due == 0 { // the timer may have been for nobody but this call, which was late
 		p.armLocked(now, now+p.config.Timeout)
 	}

@@ -71,7 +71,7 @@ func (p *Pool) borrow() *link {
 		return nil
 	}
 	alone := p.flight.len() == 0 && p.waiting.len() == 1
-	quick := p.roundTrip < nearby && p.config.Timeout > maxBorrow
+	quick := p.roundTrip.smoothed < nearby && p.config.Timeout > maxBorrow
 	l.readSide.wanted = alone && quick && canPeek && l.wire.socket() != nil
 	if !l.readSide.wanted || l.readSide.owner != vacant {
 		return nil

@@ -1,30 +1,66 @@
 package pool
 
-import "time"
+import (
+	"time"
 
-// heardLocked notes that the server of l was running at some time, unless a proxy may have replaced it.
-func (p *Pool) heardLocked(l *link, at time.Duration) {
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/refusal"
+)
+
+// restartGuard keeps a server that may have lost its locks from granting new ones. It outlives
+// connections, so a node that is cut off and reached again stays in quarantine. Pool.mu guards it.
+type restartGuard struct {
+	length time.Duration // Config.RestartGuard; 0 if the guard is off
+
+	// heardAt is the latest time at which the current server is known to have been running. Only what
+	// the server itself did counts, such as a reply or an orderly close. Silence shows nothing, because
+	// its host may have vanished long before.
+	heardAt time.Duration
+
+	quarantinedUntil time.Duration // 0 if there was no quarantine
+}
+
+// heard notes that the server of l was running at some time, unless a proxy may have replaced it.
+func (g *restartGuard) heard(l *link, at time.Duration) {
 	if !l.mayBeNew {
-		p.heardAt = at
+		g.heardAt = at
 	}
 }
 
-// identifyLocked stores the identity of the node, and puts it in quarantine if it may have lost locks.
-func (p *Pool) identifyLocked(l *link) {
-	last, id := p.identity, l.identity // under the guard, a node without an identity is not used
-	unheard := l.since - p.heardAt
-	p.identity, p.heardAt = id, l.since
-	if p.config.RestartGuard == 0 || id.RunID == last.RunID && id.Server != 0 {
-		return // the same server process has forgotten nothing
+// connected notes that l has come into use. last is the server of the connection before it, or nil if
+// there was none. It returns the length of the quarantine that this begins, or 0.
+func (g *restartGuard) connected(l *link, last *Identity) time.Duration {
+	now := l.since
+	unheard := now - g.heardAt
+	g.heardAt = now
+
+	id := l.identity // Under the guard, a node without an identity is not used.
+	sameProcess := last != nil && id.Server != 0 && id.RunID == last.RunID
+	if g.length == 0 || sameProcess {
+		return 0
 	}
 	// The uptime is the difference of two times in whole seconds, so the real one may be almost a second less.
 	up := max(0, id.Uptime-time.Second)
-	if (p.connects > 1 || l.seamless) && up > unheard {
+	if last != nil && up > unheard {
 		up = 0 // It ran beside its predecessor, which may have granted locks under this address until now.
 	}
-	quarantine := p.config.RestartGuard + p.config.RestartGuard/4 // our clock may be faster than that of a lock's holder
-	if end := l.since - up + quarantine; up < quarantine && end > p.quarantineEnd {
-		p.quarantineEnd = end
-		p.reportLocked(Change{Kind: Quarantined, For: end - l.since})
+	quarantine := g.length + g.length/4 // Our clock may be faster than that of a lock's holder.
+	left := quarantine - up
+	if left <= 0 || now+left <= g.quarantinedUntil {
+		return 0
 	}
+	g.quarantinedUntil = now + left
+	return left
+}
+
+// refusal returns an error during a quarantine. It reads the clock only if there has been one.
+func (g *restartGuard) refusal(c clock.Clock) error {
+	if g.quarantinedUntil == 0 {
+		return nil
+	}
+	left := g.quarantinedUntil - c.Elapsed()
+	if left <= 0 {
+		return nil
+	}
+	return &refusal.RestartedError{Left: left}
 }

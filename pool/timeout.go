@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -13,15 +14,26 @@ import (
 // This file times calls out. Each pool has one timer, the watchdog, which runs handleTimeouts at
 // the earliest deadline. A timeout alone does not end the connection; see replace.go.
 
-// timing is what the pool needs to time a call out. The receiver waits for a node timeout from when
-// the call began. The node is judged from when the call was sent, so time that the call spent
-// queued in the client does not count against it.
+// timing is what the pool needs to time a call out. A call has two timeouts: the receiver stops waiting
+// at its deadline, and the node is judged at lateAt. They differ because time that the call has spent
+// queued in the client does not count against the node.
 type timing struct {
-	deadline time.Duration // the receiver's; once that has expired, the node's
-	sent     time.Duration
-	expired  bool // the receiver has been told of the timeout
-	late     bool // the node has had its time, too
+	// deadline is the end of the receiver's wait: a node timeout after the call began. It is put off
+	// while the pool verifies its server, and when the call is sent again.
+	deadline time.Duration
+	// expired says that the receiver has been told of the timeout. It is told once while the call
+	// waits to be sent, and once each time that it is in flight.
+	expired bool
+
+	sentAt time.Duration
+	// lateAt is when the node has had its time for a call in flight. It is 0 until the deadline has passed.
+	lateAt time.Duration
+	// late says that lateAt has passed too. The call is then counted in link.late until its reply comes.
+	late bool
 }
+
+// dueAt returns when the watchdog must next look at a call that is not late yet.
+func (t *timing) dueAt() time.Duration { return cmp.Or(t.lateAt, t.deadline) }
 
 // setupTimeLocked returns by how much the failover guard extends the timeout of a new call, because it must
 // first wait for a proof or for a new connection. Only a wait that is known to be normal for this node counts.
@@ -104,15 +116,22 @@ func (p *Pool) isAwaited(c *Call) bool {
 // The receivers of the others are told once of the delay, and those calls are due again later.
 func (p *Pool) takeTimedOutLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
 	return p.waiting.takeIf(func(c *Call) bool {
-		if c.deadline > due || !p.mayWaitLocked(c) {
-			return c.deadline <= due
+		if c.deadline > due {
+			return false
 		}
-		if now := p.config.Clock.Elapsed(); c.deadline <= now {
-			if to, node, why := c.To.(guide.Patient), c.Node, cause(c); !c.expired {
-				*results = append(*results, func() { to.Overdue(node, why, false) })
-			}
-			c.expired, c.deadline = true, now+p.config.Timeout
+		if !p.mayWaitLocked(c) {
+			return true
 		}
+		now := p.config.Clock.Elapsed()
+		if c.deadline > now {
+			return false
+		}
+		if !c.expired {
+			to, node, why := c.To.(guide.Patient), c.Node, cause(c)
+			*results = append(*results, func() { to.Overdue(node, why, false) })
+		}
+		c.expired = true
+		c.deadline = now + p.config.Timeout
 		return false
 	})
 }
@@ -144,11 +163,12 @@ func (p *Pool) armLocked(now, due time.Duration) {
 func (p *Pool) handleTimeouts() {
 	defer p.wg.Done()
 	fired := p.config.Clock.Elapsed()
-	p.yield()
+	p.lag.yield()
 	p.mu.Lock()
 	now := p.config.Clock.Elapsed()
 	excuse := fired-p.due > p.config.Timeout/2 && !p.graceUsed
-	p.due, p.graceUsed = 0, false
+	p.due = 0
+	p.graceUsed = false
 	var results deliveries
 	earliest := now + max(minWatchdogInterval, watchdogPausePerCall*time.Duration(p.waiting.len()+p.flight.len()))
 	switch next := p.nextDueLocked(); {
@@ -156,9 +176,10 @@ func (p *Pool) handleTimeouts() {
 		earliest = now
 	case excuse:
 		// This process is late: it was stopped, for instance. The replies may have come, and wait to be read.
-		p.graceUsed, earliest = true, now+p.config.Timeout/2
+		p.graceUsed = true
+		earliest = now + p.config.Timeout/2
 	case p.link == nil: // the goroutine that connects goes on trying
-		results = p.suspectLocked(p.unlessStarved(p.dialer.connectTimeout()))
+		results = p.suspectLocked(p.lag.explain(p.dialer.connectTimeout()))
 	default:
 		results = p.overdueLocked(fired)
 	}
@@ -176,12 +197,12 @@ const (
 	watchdogPausePerCall = 4 * time.Microsecond
 )
 
-// nextDueLocked returns the earliest deadline of a call that is not late yet; 0 if there is none.
+// nextDueLocked returns when the first call is due that is not late yet; 0 if there is none.
 func (p *Pool) nextDueLocked() (next time.Duration) {
 	for _, q := range p.queuesLocked() {
 		for _, c := range q.all() {
-			if !c.late && (next == 0 || c.deadline < next) {
-				next = c.deadline
+			if !c.late && (next == 0 || c.dueAt() < next) {
+				next = c.dueAt()
 			}
 		}
 	}
@@ -190,7 +211,9 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
-	l, due, cause := p.link, p.takeTimedOutLocked(&results, now, p.heldBackLocked), ErrOverloaded
+	l := p.link
+	due := p.takeTimedOutLocked(&results, now, p.heldBackLocked)
+	cause := ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])
 	}
@@ -198,12 +221,13 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 	flight := p.flight.all()
 	for i := range flight {
 		c := &flight[i]
-		if c.late || c.deadline > now {
+		if c.late || c.dueAt() > now {
 			continue
 		}
 		p.window.crowded = true
-		if c.deadline = c.sent + p.allowanceLocked(c); c.deadline > now {
-			c.expire(&results, p.unlessStarved(ErrTimeout))
+		c.lateAt = c.sentAt + p.allowanceLocked(c) // The allowance may have changed since the call expired.
+		if c.lateAt > now {
+			c.expire(&results, p.lag.explain(ErrTimeout))
 			continue
 		}
 		c.expire(&results, ErrTimeout)
@@ -235,17 +259,19 @@ func (p *Pool) lateReplyLocked(l *link) {
 
 // heldBackLocked returns why a call has timed out before it could be sent on the link in use.
 func (p *Pool) heldBackLocked(c *Call) error {
-	switch f, permit := &p.follower, p.follower.MaySend(c.follow()); {
+	f := &p.follower
+	permit := f.MaySend(c.follow())
+	switch {
 	case permit == follow.Leaving:
-		return p.unlessStarved(p.dialer.connectTimeout())
+		return p.lag.explain(p.dialer.connectTimeout())
 	case permit != follow.Unproven && !p.link.blocked: // or its proof has only just come
 		return ErrOverloaded
-	case f.Failure() != nil && (refusal.IsReply(f.Failure()) || !p.starved()):
+	case f.Failure() != nil && (refusal.IsReply(f.Failure()) || p.lag.excessive() == 0):
 		return unverified(f.Failure())
 	case p.elects(p.link):
-		return unverified(p.unlessStarved(errElectionTimeout))
+		return unverified(p.lag.explain(errElectionTimeout))
 	case f.AwaitsWitnesses():
-		return unverified(p.unlessStarved(errLocateTimeout))
+		return unverified(p.lag.explain(errLocateTimeout))
 	}
-	return unverified(p.unlessStarved(p.dialer.connectTimeout()))
+	return unverified(p.lag.explain(p.dialer.connectTimeout()))
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/follow"
-	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -19,7 +18,7 @@ func (p *Pool) startWriterLocked() {
 	}
 }
 
-// resumeLocked is startWriterLocked for calls that have been held back. They do not wait for company.
+// resumeLocked is startWriterLocked for calls that have been held back. They do not wait for a batch.
 func (p *Pool) resumeLocked() {
 	if l := p.becomeWriterLocked(); l != nil {
 		go p.write(l, false)
@@ -104,7 +103,7 @@ func (p *Pool) write(l *link, yield bool) {
 	defer p.wg.Done()
 	for ; ; yield = true {
 		if yield {
-			p.yieldToBatch()
+			p.lag.yieldToBatch()
 		}
 		p.mu.Lock()
 		if !p.moreLocked(l) {
@@ -152,7 +151,8 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	l.readSide.recallLocked()
 	now := p.config.Clock.Elapsed()
 	if l.blocked {
-		l.blocked, l.unblocked = false, now
+		l.blocked = false
+		l.unblockedAt = now
 	}
 	if l.late == 0 {
 		p.window.forget(now)
@@ -160,7 +160,8 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 	most := max(smallBatch, (p.waiting.len()+p.flight.len()+1)/2)
 	for len(l.batch) < most && p.sendableLocked(l) {
 		if p.window.crowded {
-			if p.waiting.favour(now + p.config.Timeout/2); !p.sendableLocked(l) {
+			p.waiting.favour(now + p.config.Timeout/2)
+			if !p.sendableLocked(l) {
 				break // another call is next now
 			}
 		}
@@ -170,7 +171,10 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 			unsent.add(Result{Err: err}, c)
 			continue
 		}
-		c.sent, c.expired, c.slotted, c.epoch = now, false, p.slotted, p.follower.Epoch()
+		c.sentAt = now
+		c.expired = false
+		c.slotted = p.slotted
+		c.epoch = p.follower.Epoch()
 		p.flight.push(c)
 		c.Script = p.inTerm(c.Script, l, c.epoch) // If it is sent again, the term may be another.
 		l.batch = append(l.batch, c)
@@ -186,9 +190,9 @@ func (p *Pool) takeBatchLocked(l *link) (unsent deliveries) {
 // That wait is not the node's time.
 func (p *Pool) verifiedAt(l *link, c *Call) time.Duration {
 	if p.config.FailoverGuard > 0 && c.Script.Effect != 0 {
-		return max(l.resumed, l.unblocked, l.since) // A new connection is a proof.
+		return max(l.resumedAt, l.unblockedAt, l.since) // A new connection is a proof.
 	}
-	return l.resumed
+	return l.resumedAt
 }
 
 // refusedLocked returns why a call that may grant or prolong a lock must not be sent now. A release may have been executed
@@ -208,9 +212,11 @@ func (p *Pool) refusedLocked(c *Call) error {
 		return nil // it sets no key that is gone
 	case p.link.sharded && c.setsSeveralNames():
 		return errSeveralNames
-	case p.quarantineEnd > 0 && p.config.Clock.Elapsed() < p.quarantineEnd:
-		return &refusal.RestartedError{Left: max(p.quarantineEnd-p.config.Clock.Elapsed(), 1)}
-	case c.acquires() && p.shedsLoadLocked() && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2:
+	}
+	if err := p.restart.refusal(p.config.Clock); err != nil {
+		return err
+	}
+	if c.acquires() && p.shedsLoadLocked() && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2 {
 		return ErrOverloaded // the reply would be late
 	}
 	return nil

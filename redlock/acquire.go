@@ -115,19 +115,15 @@ func (k *Lock) whyNotResumed(ctx context.Context, phase lease.Phase) (detail str
 	return "", ErrNoQuorum
 }
 
-// target is what a caller wants to lock, and how.
+// target is what a caller wants to lock, and how. It never changes, so the locks of all attempts share it,
+// and a permit can have a copy. What changes during a call belongs to its [wait] or [jobCall].
 type target struct {
-	names  []string // sorted, each once
-	keys   []string
-	config *config.Lock
-	caller context.Context // for the observer only: it does not end with the lock
-	asked  time.Duration   // when the method was called
-
-	single      bool          // the caller makes one attempt, and joins no queue
-	lastAttempt bool          // the next attempt is the last that [WithMaxAttempts] allows
-	tolerates   time.Duration // for how long the next attempt may wait for the failover guard
-	hasTurn     bool          // the next attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
-	permit      *permit       // set if the lock is a permit of a semaphore
+	names   []string // sorted, each once
+	keys    []string
+	config  *config.Lock
+	caller  context.Context // for the observer only: it does not end with the lock
+	askedAt time.Duration   // when the method was called
+	permit  *permit         // set if the lock is a permit of a semaphore
 }
 
 func (l *Locker) lock(ctx context.Context, names []string, defaults *config.Lock, opts []LockOption, waits bool) (*Lock, error) {
@@ -167,7 +163,7 @@ func (l *Locker) begin(ctx context.Context, op string, names []string, defaults 
 }
 
 func (l *Locker) target(ctx context.Context, names []string, defaults *config.Lock, opts []LockOption) (*target, error) {
-	t := &target{config: defaults, caller: ctx, asked: l.now()}
+	t := &target{config: defaults, caller: ctx, askedAt: l.now()}
 	if len(opts) > 0 {
 		own := *defaults
 		for i, o := range opts {
@@ -211,12 +207,12 @@ func (l *Locker) target(ctx context.Context, names []string, defaults *config.Lo
 func (l *Locker) handOut(k *Lock, t *target, m *miss) (*Lock, error) {
 	var err error
 	if m != nil {
-		m = m.after(l.now() - t.asked)
+		m = m.after(l.now() - t.askedAt)
 		m.maxWaitOver = m.Ended != nil && t.caller.Err() == nil
 		err = m.err()
 	}
 	if len(l.config.Observers) > 0 {
-		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.asked, Err: err}
+		e := AcquireDone{Names: t.names, Shared: t.config.Shared, Waited: l.now() - t.askedAt, Err: err}
 		var lost *lossError // already: the process was paused
 		if err == nil {
 			k.step(func(now time.Duration) {

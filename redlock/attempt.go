@@ -11,13 +11,22 @@ import (
 	"github.com/redquorum/go-redlock/internal/token"
 )
 
+// attemptTerms are what a call has decided for one attempt.
+type attemptTerms struct {
+	single  bool // the caller makes one attempt, and joins no queue
+	last    bool // [WithMaxAttempts] allows no further attempt
+	hasTurn bool // the attempt uses a turn in the queue; see [waiting.Waiter.HasTurn]
+
+	patience time.Duration // for how long the attempt may wait for the failover guard
+}
+
 // attempt tries once to get the lock. If it fails because connections were stale, it does not count,
 // and is made again on the new ones. A pool repeats other commands itself, but an acquisition needs a
 // new token: the lost command may still be executed, and is cleaned up like any other in doubt.
-func (l *Locker) attempt(ctx context.Context, t *target) (*Lock, *miss) {
-	k, m := l.attemptWithToken(ctx, t)
+func (l *Locker) attempt(ctx context.Context, t *target, terms attemptTerms) (*Lock, *miss) {
+	k, m := l.attemptWithToken(ctx, t, terms)
 	if m != nil && k != nil && k.attempt.lostToStaleConnections() && ctx.Err() == nil && !l.isClosed() {
-		k, m = l.attemptWithToken(ctx, t)
+		k, m = l.attemptWithToken(ctx, t, terms)
 	}
 	if m != nil {
 		return nil, m
@@ -35,13 +44,14 @@ func (r *request) lostToStaleConnections() bool {
 
 // attemptWithToken draws a token and tries once to get the lock, by the algorithm in doc.go. A
 // failed attempt returns its Lock and a miss, or only a miss if it had no token.
-func (l *Locker) attemptWithToken(ctx context.Context, t *target) (*Lock, *miss) {
+func (l *Locker) attemptWithToken(ctx context.Context, t *target, terms attemptTerms) (*Lock, *miss) {
 	drawn, err := l.drawToken(t)
 	if err != nil {
 		return nil, &miss{abort: err}
 	}
 	k := l.newLock(t, drawn)
-	k.lease.Contends = t.breaksTies() && len(l.nodes) > 1
+	k.terms = terms
+	k.lease.Contends = k.breaksTies() && len(l.nodes) > 1
 	k.ask(ctx, lease.Acquire, k.lease.Acquire)
 	m := k.conclude(ctx, k.whyNotAcquired)
 	if len(l.config.Observers) > 0 {
@@ -102,7 +112,8 @@ func (k *Lock) ask(ctx context.Context, op lease.Op, first func(now time.Duratio
 	done, useful := make(chan struct{}), k.usefulFor()
 	k.step(func(now time.Duration) {
 		k.attempt = k.newRequest(op, now)
-		k.attempt.done, k.attempt.waitsUntil = done, now+min(useful, k.tolerates)
+		k.attempt.done = done
+		k.attempt.waitsUntil = now + min(useful, k.terms.patience)
 		k.sendLocked(now, first(now))
 		k.out.awaited = ctx //nolint:fatcontext // nothing is derived from it
 	})

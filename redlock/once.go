@@ -88,7 +88,7 @@ func (l *Locker) acquireJob(ctx context.Context, t *target) (*Lock, *miss) {
 		Retry: job.Delay{Min: t.config.MinDelay, Max: t.config.MaxDelay}, Random: rand.N[time.Duration],
 	}
 	s.OutageRetry.Min, s.OutageRetry.Max = outageRetryDelay(t.config)
-	c := &jobCall{target: t, locker: l, rules: job.NewCall(s, t.asked), last: l.nothingSent("acquire", t.names)}
+	c := &jobCall{target: t, locker: l, rules: job.NewCall(s, t.askedAt), last: l.nothingSent("acquire", t.names)}
 	for step := c.rules.Woke(l.now()); ; {
 		switch {
 		case step.Do == job.Run:
@@ -113,10 +113,10 @@ func (l *Locker) acquireJob(ctx context.Context, t *target) (*Lock, *miss) {
 
 func (c *jobCall) try(ctx context.Context, until time.Duration) job.Step {
 	l := c.locker
-	c.tolerates = until - l.now()
-	ctx, cancel := context.WithTimeout(ctx, c.tolerates)
+	terms := attemptTerms{patience: until - l.now()}
+	ctx, cancel := context.WithTimeout(ctx, terms.patience)
 	defer cancel()
-	k, m := l.whenAdmitted(ctx, func(ctx context.Context) (*Lock, *miss) { return l.attemptWithToken(ctx, c.target) })
+	k, m := l.whenAdmitted(ctx, func(ctx context.Context) (*Lock, *miss) { return l.attemptWithToken(ctx, c.target, terms) })
 	switch {
 	case k == nil && m == nil: // It was never admitted.
 		return c.rules.Woke(l.now())
@@ -172,7 +172,7 @@ func (c *jobCall) traces() (traces []job.Trace) {
 // skip returns the miss of a caller that has seen another's run.
 func (c *jobCall) skip() *miss {
 	m := c.last.with(c.seen)
-	if earlier, suspect := c.rules.Overlap(m.TTL, c.locker.now()-c.asked); suspect {
+	if earlier, suspect := c.rules.Overlap(m.TTL, c.locker.now()-c.askedAt); suspect {
 		c.locker.log.Warn(job.OverlapWarning, "names", c.names, "owner", m.Owner, "earlier", earlier.Round(time.Millisecond), "window", c.rules.Window)
 	}
 	return m

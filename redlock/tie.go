@@ -20,10 +20,10 @@ type tieBreak struct {
 	due     bool      // its timer has not fired yet
 }
 
-// breaksTies reports whether the next attempt goes on after split votes. A token that an adapter has
+// breaksTies reports whether the attempt goes on after split votes. A token that an adapter has
 // chosen has no rank.
-func (t *target) breaksTies() bool {
-	return (t.single || t.lastAttempt || t.config.Once) && !t.config.Compat.TokensMayRepeat()
+func (k *Lock) breaksTies() bool {
+	return (k.terms.single || k.terms.last || k.config.Once) && !k.config.Compat.TokensMayRepeat()
 }
 
 // breakTieLocked ends an attempt that is blocked, or schedules its next round.

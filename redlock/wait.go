@@ -48,6 +48,7 @@ type wait struct {
 	locker   *Locker
 	strategy strategy
 
+	next attemptTerms
 	last *miss // why it does not have the lock, or nil if that is not known yet
 
 	// local is the local queue that the caller heads. Otherwise it points to the field alone.
@@ -63,7 +64,7 @@ type wait struct {
 // run gets the lock, waiting as the options say.
 func (w *wait) run(ctx context.Context) (*Lock, *miss) {
 	if w.config.WaitForGuard {
-		w.vigil = job.Vigil{Terms: w.config.Job(), Began: w.asked}
+		w.vigil = job.Vigil{Terms: w.config.Job(), Began: w.askedAt}
 	}
 	for {
 		k, m := w.unlessRepeat(w.attemptUntilDone(ctx))
@@ -96,11 +97,14 @@ func (w *wait) attemptUntilDone(ctx context.Context) (won *Lock, _ *miss) {
 		ctx, cancel = context.WithTimeout(ctx, w.config.MaxWait)
 		defer cancel()
 	}
-	w.single, w.last, w.alone, w.local = false, nil, localQueue{}, &w.alone
+	w.next.single = false
+	w.last = nil
+	w.alone = localQueue{}
+	w.local = &w.alone
 	defer func() { w.strategy.leave(won) }()
 	w.strategy.begin(ctx)
 	for attempt := 1; ; attempt++ {
-		w.lastAttempt = attempt == w.config.MaxAttempts
+		w.next.last = attempt == w.config.MaxAttempts
 		k, m := w.attemptWhenAdmitted(ctx, try)
 		switch {
 		case k != nil:
@@ -138,8 +142,9 @@ func (w *wait) attemptWhenAdmitted(ctx context.Context, try func(context.Context
 		return nil, nil
 	}
 	w.local.asking.CompareAndSwap(0, int64(max(l.now(), 1)))
-	if w.tolerates = w.config.OutageTolerance; w.last != nil && w.last.isOutage() {
-		w.tolerates = w.tolerance()
+	w.next.patience = w.config.OutageTolerance
+	if w.last != nil && w.last.isOutage() {
+		w.next.patience = w.tolerance()
 	}
 	return l.whenAdmitted(ctx, try)
 }
@@ -164,8 +169,10 @@ func (l *Locker) whenAdmitted(ctx context.Context, try func(context.Context) (*L
 
 // tryOnce makes a single attempt.
 func (w *wait) tryOnce(ctx context.Context) (*Lock, *miss) {
-	w.single, w.tolerates = true, 0
-	if w.strategy.begin(ctx); w.isOver(ctx) {
+	w.next.single = true
+	w.next.patience = 0
+	w.strategy.begin(ctx)
+	if w.isOver(ctx) {
 		return nil, w.interrupted(ctx, nil)
 	}
 	k, m := w.strategy.try(ctx)
@@ -215,7 +222,7 @@ func outageRetryDelay(c *config.Lock) (shortest, longest time.Duration) {
 // of the outage or from the caller's arrival, whichever is later, so queued callers use up their
 // tolerance together.
 func (w *wait) tolerance() time.Duration {
-	return w.config.OutageTolerance - (w.locker.now() - max(w.local.outage, w.asked))
+	return w.config.OutageTolerance - (w.locker.now() - max(w.local.outage, w.askedAt))
 }
 
 // awaitPause waits until the next attempt is due after one that has met a pause. Nothing tells how

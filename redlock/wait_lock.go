@@ -28,12 +28,12 @@ func (l *Locker) newLockWait(t *target) *lockWait {
 func (w *lockWait) selfWait(ctx context.Context) *miss { return w.locker.selfWait(ctx, w.target) }
 
 func (w *lockWait) begin(ctx context.Context) {
-	if w.config.Shared || !w.single && !w.queueUp(ctx, w.localKey()) {
+	if w.config.Shared || !w.next.single && !w.queueUp(ctx, w.localKey()) {
 		return
 	}
 	l := w.locker
 	contended := slices.IndexFunc(w.keys, l.queues.Contended)
-	if w.single {
+	if w.next.single {
 		if contended >= 0 && !w.config.Compat.SteadyDelay { // A woken waiter gets the time to take the lock.
 			l.await(ctx, nil, time.After(l.queues.Yield(ctx, w.keys[contended])))
 		}
@@ -46,13 +46,16 @@ func (w *lockWait) begin(ctx context.Context) {
 }
 
 func (w *lockWait) try(ctx context.Context) (*Lock, *miss) {
-	k, m := w.locker.attempt(ctx, w.target)
+	k, m := w.locker.attempt(ctx, w.target, w.next)
 	if m != nil && m.Pause > 0 && w.vigil.Watches() {
 		seen := w.locker.look(ctx, w.keys[0], nil)
 		w.vigil.Looked(w.locker.now(), seen.Look)
 		m = m.with(seen)
 	}
-	w.hasTurn, w.sawTaken = false, w.sawTaken || m != nil && m.is(ErrTaken)
+	w.next.hasTurn = false
+	if m != nil && m.is(ErrTaken) {
+		w.sawTaken = true
+	}
 	return k, m
 }
 
@@ -73,10 +76,10 @@ func (w *lockWait) awaitTurn(ctx context.Context, m *miss) {
 // queueFor waits at the nodes, in the queue for a name.
 func (w *lockWait) queueFor(ctx context.Context, name string, e waiting.Event) {
 	if w.waiter == nil {
-		w.waiter = w.locker.queues.NewWaiter(queue.Caller{Config: w.config, Role: w.role(), Asked: w.asked, Joined: w.noteRivals})
+		w.waiter = w.locker.queues.NewWaiter(queue.Caller{Config: w.config, Role: w.role(), Asked: w.askedAt, Joined: w.noteRivals})
 	}
 	key := w.locker.config.KeyPrefix + name
-	w.hasTurn = w.waiter.Await(ctx, key, w.selfBlocked(ctx, key), e)
+	w.next.hasTurn = w.waiter.Await(ctx, key, w.selfBlocked(ctx, key), e)
 }
 
 // noteRivals records that others come first, for the errors of callers that give up.
@@ -103,7 +106,7 @@ func (w *lockWait) leave(k *Lock) {
 			k.claimant = q.Process()
 		}
 		if w.met && won {
-			k.waited, k.waitedFor = max(k.attempt.began-w.asked, 1), q.Key()
+			k.waited, k.waitedFor = max(k.attempt.began-w.askedAt, 1), q.Key()
 		}
 	}
 	switch {
@@ -114,7 +117,7 @@ func (w *lockWait) leave(k *Lock) {
 		w.local.note(l.heldByOthers(w.target, w.names, w.config.TTL), l.now())
 	}
 	w.stepAside(w.localKey())
-	w.sawTaken = w.sawTaken || w.alone.takenSince(w.asked)
+	w.sawTaken = w.sawTaken || w.alone.takenSince(w.askedAt)
 	w.waiter, w.met = nil, false
 }
 
@@ -125,6 +128,6 @@ func (w *lockWait) waitedBehindReader(ctx context.Context) bool {
 	if w.queueUp(ctx, w.localKey()) {
 		return !w.local.last.CompareAndSwap(nil, w.last)
 	}
-	w.hasTurn = true
+	w.next.hasTurn = true
 	return true
 }

@@ -88,13 +88,13 @@ func (w *permitWait) selfWait(ctx context.Context) (m *miss) {
 
 func (w *permitWait) begin(ctx context.Context) {
 	w.roundsEnd = w.locker.now() + waiting.Rounds(w.config.MaxAttempts, max(w.config.MaxDelay, DefaultMinRetryDelay))
-	if !w.single && w.config.MaxAttempts != 1 && w.locker.queues.Contended(w.semaphore.Key) {
+	if !w.next.single && w.config.MaxAttempts != 1 && w.locker.queues.Contended(w.semaphore.Key) {
 		w.awaitTurn(ctx, nil)
 	}
 }
 
 func (w *permitWait) try(ctx context.Context) (*Lock, *miss) {
-	w.lastRound = w.single || w.config.MaxAttempts > 0 && w.locker.now() >= w.roundsEnd
+	w.lastRound = w.next.single || w.config.MaxAttempts > 0 && w.locker.now() >= w.roundsEnd
 	if number := w.offered; number != 0 {
 		w.offered = 0
 		return w.tryOffer(ctx, number)
@@ -130,7 +130,7 @@ func (w *permitWait) lacksQuorum() bool {
 func (w *permitWait) tryPermit(ctx context.Context, number int) (k *Lock, m *miss) {
 	w.semaphore.SetUsed(number, true)
 	defer func() { w.semaphore.SetUsed(number, k != nil) }()
-	k, m = w.locker.attempt(ctx, w.targetOf(number))
+	k, m = w.locker.attempt(ctx, w.targetOf(number), w.next)
 	w.tried[number], w.latest = m, number
 	return k, m
 }
@@ -236,7 +236,7 @@ func (w *permitWait) awaitTurn(ctx context.Context, m *miss) {
 	place := w.local.place
 	w.queued = true
 	if w.offered = place.NextOffer(); w.offered == 0 {
-		caller := queue.Caller{Config: w.config, Role: w.role(), Asked: w.asked, Joined: w.joined}
+		caller := queue.Caller{Config: w.config, Role: w.role(), Asked: w.askedAt, Joined: w.joined}
 		w.offered = place.Await(ctx, caller, w.callers, w.selfBlocked(ctx, w.semaphore.Key), e)
 	}
 	w.claimEnd = place.ClaimEnd()
