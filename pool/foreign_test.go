@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -95,7 +96,12 @@ type startForeign func(body func(ctx context.Context, call int32)) *foreignRig
 // withEachFunction runs a test in a bubble for each function.
 func withEachFunction(t *testing.T, test func(*testing.T, startForeign)) {
 	t.Helper()
-	for _, function := range foreignFunctions {
+	withFunctions(t, foreignFunctions, test)
+}
+
+func withFunctions(t *testing.T, functions []foreignFunction, test func(*testing.T, startForeign)) {
+	t.Helper()
+	for _, function := range functions {
 		t.Run(function.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				test(t, func(body func(context.Context, int32)) *foreignRig {
@@ -150,14 +156,14 @@ func TestAFunctionThatHangsOnceDoesNotHoldTheNextAttempt(t *testing.T) {
 
 func TestTheErrorNamesAFunctionThatHangs(t *testing.T) {
 	t.Parallel()
-	withEachFunction(t, func(t *testing.T, start startForeign) {
-		if r := start(func(context.Context, int32) { <-t.Context().Done() }); r.connects {
-			began := time.Now()
-			_, err := r.Ask(t.Context(), "PING")
-			require.ErrorContains(t, err, "did not end with its context")
-			require.False(t, pool.Permanent(err))
-			require.Equal(t, 4*timeout+pool.ForeignGrace, time.Since(began))
-		}
+	whileConnecting := slices.DeleteFunc(slices.Clone(foreignFunctions), func(f foreignFunction) bool { return !f.connects })
+	withFunctions(t, whileConnecting, func(t *testing.T, start startForeign) {
+		r := start(func(context.Context, int32) { <-t.Context().Done() })
+		began := time.Now()
+		_, err := r.Ask(t.Context(), "PING")
+		require.ErrorContains(t, err, "did not end with its context")
+		require.False(t, pool.Permanent(err))
+		require.Equal(t, 4*timeout+pool.ForeignGrace, time.Since(began))
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 // A route leads to a node of unlimited capacity, whose replies are all alike.
 type route struct {
 	*rig
+	server    *fake
 	roundTrip atomic.Int64
 }
 
@@ -24,10 +25,11 @@ func newRoute(t *testing.T, roundTrip time.Duration) *route {
 	t.Helper()
 	r := &route{}
 	r.setRoundTrip(roundTrip)
-	r.rig = serve(t, &fake{handle: func(_ int, conn net.Conn, _ []string) string {
+	r.server = serve(t, &fake{handle: func(_ int, conn net.Conn, _ []string) string {
 		time.AfterFunc(time.Duration(r.roundTrip.Load()), func() { _, _ = io.WriteString(conn, ":1\r\n") })
 		return ""
-	}}).rig(t)
+	}})
+	r.rig = r.server.rig(t)
 	r.mustCall(t, renew())
 	return r
 }
@@ -66,6 +68,24 @@ func TestTheWindowFollowsARouteThatHasBecomeLonger(t *testing.T) {
 		r.offer(8000, timeout/100)
 		assert.Equal(t, 500, r.offer(500, timeout/100))
 	})
+}
+
+func TestANewConnectionMayLeadToAMoreDistantServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoute(t, timeout/100)
+		r.setRoundTrip(timeout * 4 / 10)
+		require.NoError(t, r.server.conn().Close())
+		synctest.Wait()
+		assert.Equal(t, 2000, r.offer(2000, timeout/250))
+	})
+}
+
+func TestTheSchedulersLagIsNotTakenForCongestion(t *testing.T) {
+	t.Parallel()
+	const took = 900 * time.Millisecond // of a node timeout of a second
+	assert.Negative(t, pool.WindowGrowth(took, 0))
+	assert.Positive(t, pool.WindowGrowth(took, took*9/10))
 }
 
 func TestTenSecondsAfterAStallAPoolDoesAsWellAsANewOne(t *testing.T) {

@@ -43,7 +43,6 @@ func TestAHeldNameIsTaken(t *testing.T) {
 				c := newCluster(t, n)
 				holder, other := newLocker(t, c), newLocker(t, c)
 				k := acquired(t, holder, job)
-				synctest.Wait()
 
 				for _, l := range []*redlock.Locker{holder, other} {
 					_, err := l.TryAcquire(t.Context(), job)
@@ -196,8 +195,7 @@ func TestAMinorityOfOtherOwnersDoesNotMatter(t *testing.T) {
 		before := foreign(c, 0, 1)
 		k := acquired(t, l, job)
 		requireHolders(t, c, k, 3)
-		require.NoError(t, k.Release(t.Context()))
-		synctest.Wait()
+		released(t, k)
 		require.Equal(t, before, c.Holders(job))
 	})
 }

@@ -289,7 +289,6 @@ func TestAnAcquireIsNotSentAgainAfterItsRelease(t *testing.T) {
 			c.Node(2).SetReplyDelay(0)
 			warm(t, l)
 			k := acquired(t, l, job)
-			synctest.Wait()
 			c.Node(2).Delete(job)
 			c.Node(2).SetReplyDelay(50 * time.Millisecond)
 			require.NoError(t, k.Renew(t.Context()))

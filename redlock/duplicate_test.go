@@ -64,7 +64,6 @@ func TestAReleaseIsRepeatedIfAnotherServerHasAnswered(t *testing.T) {
 		c := &harness.Misdialled{Cluster: newCluster(t, 3)}
 		l := newLocker(t, c.Cluster, redlock.WithDialer(c.Dial))
 		k := acquired(t, l, job, redlock.WithTTL(time.Hour))
-		synctest.Wait()
 		c.Wrong.Store(true)
 		c.Node(2).DropConnections()
 		synctest.Wait()

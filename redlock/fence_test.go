@@ -141,8 +141,7 @@ func TestANumberOutlivesTheNodeThatGaveIt(t *testing.T) {
 		each(c, []int{3, 4}, func(n *redlocktest.Node) { n.SetDelay(time.Millisecond) })
 		k := acquired(t, l, job, redlock.WithFencing(true))
 		require.Equal(t, ahead+1, k.FencingToken())
-		require.NoError(t, k.Release(t.Context()))
-		synctest.Wait()
+		released(t, k)
 		for _, other := range []int{1, 2} {
 			c.Node(0).Stop()
 			c.Node(other).Stop()

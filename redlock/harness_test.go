@@ -24,6 +24,8 @@ var (
 	warm               = harness.Warm
 	coldLocker         = harness.ColdLocker
 	acquired           = harness.Acquired
+	released           = harness.Released
+	renewed            = harness.Renewed
 	each               = harness.Each
 	upTo               = harness.UpTo
 	commands           = harness.Commands

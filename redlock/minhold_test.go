@@ -70,7 +70,6 @@ func TestTheMinimumHoldsWhateverOneNodeDoes(t *testing.T) {
 				l := newLocker(t, c)
 				start := time.Now()
 				k := acquired(t, l, job, redlock.WithTTL(time.Minute), redlock.WithMinHold(hold))
-				synctest.Wait()
 				n := c.Node(1)
 				trouble(n)
 				require.NoError(t, k.Release(t.Context()))
@@ -100,7 +99,6 @@ func TestARenewalIsNotSentAgainAfterARelease(t *testing.T) {
 		l := newLocker(t, c)
 		start := time.Now()
 		k := acquired(t, l, job, redlock.WithTTL(time.Minute), redlock.WithMinHold(hold))
-		synctest.Wait()
 		for i := range 3 {
 			forgetAcquire(t, c, i) // and to renew
 			c.Node(i).SetReplyDelay(50 * time.Millisecond)

@@ -133,7 +133,6 @@ func TestTheObserverIsToldWhyALockWasNotAcquired(t *testing.T) {
 		c := newCluster(t, 5)
 		l, r := observed(t, c)
 		other := acquired(t, newLocker(t, c), job)
-		synctest.Wait()
 		c.Node(1).SetError("BUSY Redis is busy")
 		_, err := l.TryAcquire(t.Context(), job)
 		events := r.take()
@@ -244,7 +243,6 @@ func TestReleaseWaitsForWhatTheObserverIsBeingTold(t *testing.T) {
 		c := newCluster(t, 3)
 		l, r := observed(t, c)
 		k := acquired(t, l, job)
-		synctest.Wait()
 		telling := make(chan struct{})
 		r.before = func(e redlock.Event) {
 			if _, ok := e.(redlock.RenewDone); ok {
@@ -333,7 +331,6 @@ func TestTheObserverIsToldOfQuarantineAndOfWhatWasCleanedUp(t *testing.T) {
 
 		time.Sleep(2 * time.Minute)
 		k := acquired(t, l, job, redlock.WithTTL(time.Minute))
-		synctest.Wait()
 		c.Node(0).Stop()
 		require.NoError(t, k.Release(t.Context()))
 		synctest.Wait() // the release fails on a new connection, too

@@ -557,11 +557,49 @@ func TestAHolderWithoutAKeyWhereTheOthersQueueCallsThem(t *testing.T) {
 		release(t, requireGrant(t, got, release(t, first), soon))
 
 		c.Node(node).Set(job, "somebody else's", time.Second)
-		k := held(t, c)
+		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Hour), withRefill(false)) // Otherwise the key would spread.
 		time.Sleep(time.Second)
 		got = wait(t.Context(), other)
 		time.Sleep(time.Minute + time.Second)
+		_, _, hasKey := c.Node(node).Get(job)
+		require.False(t, hasKey)
 		requireGrant(t, got, release(t, k), soon)
+	})
+}
+
+// An orderedConn notes the address of its node at each write.
+type orderedConn struct {
+	net.Conn
+	addr    string
+	written chan<- string
+}
+
+func (c orderedConn) Write(p []byte) (int, error) {
+	select {
+	case c.written <- c.addr:
+	default:
+	}
+	return c.Conn.Write(p)
+}
+
+// The waiter that the queue's node wakes must find the other nodes free.
+func TestAReleaseGoesToTheQueuesNodeLast(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, written := newCluster(t, 3), make(chan string, 3)
+		l := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.Dial(ctx, network, addr)
+			return orderedConn{conn, addr, written}, err
+		}))
+		for i := range 20 { // The queues of the names are on different nodes.
+			name := fmt.Sprint(job, i)
+			k := acquired(t, l, name)
+			for len(written) > 0 {
+				<-written
+			}
+			released(t, k)
+			order := []string{<-written, <-written, <-written}
+			require.Equal(t, c.Addrs()[l.QueueNode(name)], order[2])
+		}
 	})
 }
 

@@ -80,7 +80,6 @@ func TestAReleaseSucceedsWithAMinorityDownAndIsDoneLater(t *testing.T) {
 				c := newCluster(t, 5)
 				l := newLocker(t, c)
 				k := acquired(t, l, job, redlock.WithTTL(time.Minute))
-				synctest.Wait()
 				each(c, []int{0, 3}, strike.on)
 				synctest.Wait()
 				require.Zero(t, took(func() { require.NoError(t, k.Release(t.Context())) }))
@@ -128,7 +127,6 @@ func TestAReleaseWithAMajorityDownSaysSo(t *testing.T) {
 				c := newCluster(t, 5)
 				l := newLocker(t, c)
 				k := acquired(t, l, job)
-				synctest.Wait()
 				each(c, []int{0, 1, 2}, strike)
 				synctest.Wait()
 				elapsed := took(func() {
@@ -155,7 +153,6 @@ func TestASecondReleaseReturnsTheFirstResult(t *testing.T) {
 		c := newCluster(t, 3)
 		l := newLocker(t, c)
 		fine, lost := acquired(t, l, "fine"), acquired(t, l, "lost")
-		synctest.Wait()
 		each(c, upTo(3), func(n *redlocktest.Node) { n.Delete("lost") })
 		require.NoError(t, fine.Release(t.Context()))
 		err := lost.Release(t.Context())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -114,7 +115,6 @@ func TestALockThatAMajorityLostIsLost(t *testing.T) {
 					c := newCluster(t, n)
 					l := newLocker(t, c)
 					k := acquired(t, l, job)
-					synctest.Wait()
 					ctx, cancel := k.Context(t.Context())
 					defer cancel()
 					each(c, upTo(n/2+1), strike)
@@ -158,7 +158,6 @@ func TestALockThatAMinorityLostIsKept(t *testing.T) {
 				c := newCluster(t, 5)
 				l := newLocker(t, c)
 				k := acquired(t, l, job)
-				synctest.Wait()
 				each(c, []int{1, 3}, strike)
 				for range 10 {
 					time.Sleep(5 * time.Second)
@@ -365,7 +364,6 @@ func TestAutoRenewFindsOutThatTheLockIsLost(t *testing.T) {
 		c := newCluster(t, 3)
 		l := newLocker(t, c)
 		k := acquired(t, l, job, redlock.WithAutoRenew(true))
-		synctest.Wait()
 		each(c, upTo(2), func(n *redlocktest.Node) { n.Set(job, "thief", time.Minute) })
 		elapsed := took(func() { <-k.Done() })
 		require.LessOrEqual(t, elapsed, redlock.DefaultTTL/3)
@@ -505,7 +503,6 @@ func TestARefillTakesNoKeyOfOthers(t *testing.T) {
 		c := newCluster(t, 5)
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
-		synctest.Wait()
 		c.Node(0).Set(job, "other", time.Minute)
 		c.Node(1).Delete(job)
 		require.NoError(t, k.Renew(t.Context()))
@@ -520,7 +517,6 @@ func TestASlowNodeIsRefilledToo(t *testing.T) {
 		c := newCluster(t, 5)
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
-		synctest.Wait()
 		c.Node(4).Delete(job)
 		c.Node(4).SetReplyDelay(300 * time.Millisecond)
 		require.Zero(t, took(func() { require.NoError(t, k.Renew(t.Context())) }))
@@ -558,7 +554,6 @@ func TestTwoOfThreeNodesThatRestartEmptyBeforeARenewalLoseTheLock(t *testing.T) 
 				c := newCluster(t, 3)
 				l := newLocker(t, c)
 				k := acquired(t, l, job, withRefill(refill))
-				synctest.Wait()
 				each(c, upTo(2), func(n *redlocktest.Node) { require.NoError(t, n.RestartEmpty()) })
 				time.Sleep(2 * time.Second)
 				err := k.Renew(t.Context())
@@ -586,8 +581,7 @@ func TestANodeThatWasInDoubtIsRefilledOnceItHasRenewed(t *testing.T) {
 
 		require.NoError(t, c.Node(2).RestartEmpty())
 		time.Sleep(5 * time.Second)
-		require.NoError(t, k.Renew(t.Context()))
-		synctest.Wait()
+		renewed(t, k)
 		require.Equal(t, map[string]int{k.Token(): 3}, c.Holders(job))
 		require.NoError(t, k.Release(t.Context()))
 	})
@@ -693,8 +687,7 @@ func TestRefillsThatAreExecutedAfterTheReleaseAreUndone(t *testing.T) {
 				node.SetDelay(0)
 				time.Sleep(2 * time.Second) // they have been given up
 				before := calls(c)[2]
-				require.NoError(t, k.Release(t.Context()))
-				synctest.Wait()
+				released(t, k)
 				require.Greater(t, calls(c)[2], before, "over a new connection")
 				requireFree(t, c, job)
 				time.Sleep(time.Duration(2*renewals) * time.Second) // the old ones are executed
@@ -710,7 +703,6 @@ func TestWithoutRefillNodesStayEmpty(t *testing.T) {
 		c := newCluster(t, 3)
 		l := newLocker(t, c)
 		k := acquired(t, l, job, withRefill(false))
-		synctest.Wait()
 		c.Node(0).Delete(job)
 		for range 3 {
 			require.NoError(t, k.Renew(t.Context()))
@@ -728,7 +720,6 @@ func TestARefillIsNotCountedTowardsTheRenewal(t *testing.T) {
 		c := newCluster(t, 5)
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
-		synctest.Wait()
 		each(c, []int{0, 1}, func(n *redlocktest.Node) { n.Delete(job) })
 		each(c, []int{2}, func(n *redlocktest.Node) { n.SetError("BUSY", "EVALSHA") })
 		requireOutcome(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
@@ -747,8 +738,7 @@ func TestARefillBringsTheFencingCounterBack(t *testing.T) {
 		for i := range 5 {
 			require.NoError(t, c.Node(i).RestartEmpty())
 			time.Sleep(time.Second)
-			require.NoError(t, k.Renew(t.Context()))
-			synctest.Wait()
+			renewed(t, k)
 		}
 		requireHolders(t, c, k, 5)
 		require.NoError(t, k.Release(t.Context()))
@@ -845,5 +835,22 @@ func TestRenewalsShareTheirWakeUpsAndNoneIsLate(t *testing.T) {
 		}
 		require.Less(t, wakeUps, len(locks)/10)
 		require.Greater(t, wakeUps, 1, "jitter spreads the load")
+	})
+}
+
+func TestTheRenewalsOfLocksThatWereAcquiredTogetherSpreadOut(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l := newLocker(t, newCluster(t, 1), redlock.WithAutoRenew(true))
+		locks := make([]*redlock.Lock, 50)
+		for i := range locks {
+			locks[i] = acquired(t, l, job+strconv.Itoa(i))
+		}
+		time.Sleep(redlock.DefaultTTL / 2)
+		shortest, longest := redlock.DefaultTTL, time.Duration(0)
+		for _, k := range locks {
+			shortest = min(shortest, k.Validity())
+			longest = max(longest, k.Validity())
+		}
+		require.Greater(t, longest-shortest, redlock.DefaultTTL/3/16)
 	})
 }

@@ -35,8 +35,7 @@ func TestAnotherProcessResumesAHeldLock(t *testing.T) {
 		time.Sleep(8 * time.Second)
 		requireOutcome(t, first.Err(), redlock.ErrLost) // nobody told the first
 		require.NoError(t, second.Renew(t.Context()))
-		require.NoError(t, second.Release(t.Context()))
-		synctest.Wait()
+		released(t, second)
 		for i := range 5 {
 			require.Empty(t, c.Node(i).Keys())
 		}
@@ -48,8 +47,7 @@ func TestALockThatIsNotHeldUnderTheTokenIsNotResumed(t *testing.T) {
 		c := newCluster(t, 3)
 		l := newLocker(t, c)
 		k := acquired(t, l, job)
-		require.NoError(t, k.Release(t.Context()))
-		synctest.Wait()
+		released(t, k)
 		_, err := l.Resume(t.Context(), []string{job}, k.Token())
 		requireOutcome(t, err, redlock.ErrLost)
 		require.Empty(t, c.Node(0).Keys(), "a lock that ended is not revived")
@@ -115,7 +113,6 @@ func TestAResumeThatWasCancelledRefillsNothing(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
 		k, other := acquired(t, newLocker(t, c), job), newLocker(t, c)
-		synctest.Wait()
 		c.Node(2).Delete(job)
 		each(c, []int{0, 1}, func(n *redlocktest.Node) { n.SetReplyDelay(100 * time.Millisecond) })
 
@@ -242,7 +239,6 @@ func TestAResumeSaysLostOnlyOfALockThatIsLost(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c := newCluster(t, 3)
 				k := acquired(t, newLocker(t, c), job, redlock.WithFencing(true))
-				synctest.Wait()
 				c.Node(0).Set(job, "stray", time.Minute)
 				tap := newWiretap(c)
 				other := newLocker(t, c, redlock.WithDialer(tap.Dial))
@@ -299,7 +295,6 @@ func TestResumeOnALockerThatKnewNoNodeYetCountsAServerOnce(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := &harness.Misdialled{Cluster: newCluster(t, 3)}
 		k := acquired(t, newLocker(t, c.Cluster), job)
-		synctest.Wait()
 		c.Node(1).Delete(job)
 		c.Node(2).Delete(job)
 		acquired(t, newLocker(t, c.Cluster), job)

@@ -99,8 +99,7 @@ func TestAReaderIsRestoredOnANodeThatLostItAlthoughAWriterWaits(t *testing.T) {
 		reader := harness.Acquired(t, harness.NewLocker(t, c), job, asReader)
 		inLine(t.Context(), harness.NewLocker(t, c))
 		c.Node(0).Delete(job)
-		require.NoError(t, reader.Renew(t.Context()))
-		synctest.Wait()
+		renewed(t, reader)
 		assert.Equal(t, 3, c.Holders(job)[scripts.SharedMarker])
 	})
 }

@@ -155,7 +155,6 @@ func TestAWaiterDoesNotKeepALockOffARestartedNode(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
 		k, waiter := acquired(t, newLocker(t, c), job), newLocker(t, c)
-		synctest.Wait()
 		for range 20 { // Each restart gets rounds of its own.
 			require.NoError(t, c.Node(2).RestartEmpty())
 			time.Sleep(2 * time.Second)

@@ -104,7 +104,7 @@ func held(t *testing.T, c *redlocktest.Cluster) *redlock.Lock {
 func release(t *testing.T, k *redlock.Lock) time.Time {
 	t.Helper()
 	at := time.Now()
-	require.NoError(t, k.Release(t.Context()))
+	released(t, k)
 	return at
 }
 

@@ -84,6 +84,20 @@ func Acquired(t *testing.T, l *redlock.Locker, name string, opts ...redlock.Lock
 	return k
 }
 
+// Released releases a lock, and waits for the commands that are still in flight when a quorum has replied.
+func Released(t *testing.T, k *redlock.Lock) {
+	t.Helper()
+	require.NoError(t, k.Release(t.Context()))
+	synctest.Wait()
+}
+
+// Renewed is like [Released] for a renewal.
+func Renewed(t *testing.T, k *redlock.Lock) {
+	t.Helper()
+	require.NoError(t, k.Renew(t.Context()))
+	synctest.Wait()
+}
+
 // ValidFor returns how much of a TTL a lock is valid for by default.
 func ValidFor(ttl time.Duration) time.Duration {
 	return ttl - clock.Drift(ttl, redlock.DefaultDriftFactor)
