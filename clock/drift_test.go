@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -12,7 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 )
+
+var random = seeds.Rand()
 
 const (
 	ms      = time.Millisecond
@@ -36,20 +38,20 @@ func deadline(start, ttl time.Duration, factor float64) time.Duration {
 // randomTTL draws whole milliseconds, each order of magnitude as likely.
 func randomTTL(limit time.Duration) time.Duration {
 	top := math.Log(float64(limit / ms))
-	return min(limit, ms*time.Duration(math.Exp(rand.Float64()*top)))
+	return min(limit, ms*time.Duration(math.Exp(random.Float64()*top)))
 }
 
 // randomFactor draws what a person would write, or anything, from [0, 1).
 func randomFactor() float64 {
-	switch rand.IntN(4) {
+	switch random.IntN(4) {
 	case 0:
-		return []float64{0, 0.0001, 0.001, 0.01, 0.02, 0.05, 0.1, 0.5, 0.9, 0.999}[rand.IntN(10)]
+		return []float64{0, 0.0001, 0.001, 0.01, 0.02, 0.05, 0.1, 0.5, 0.9, 0.999}[random.IntN(10)]
 	case 1:
 		return math.Nextafter(1, 0)
 	case 2:
-		return math.Exp(-30 * rand.Float64()) // tiny ones as well
+		return math.Exp(-30 * random.Float64()) // tiny ones as well
 	}
-	return rand.Float64()
+	return random.Float64()
 }
 
 func rat(d time.Duration) *big.Rat { return new(big.Rat).SetInt64(int64(d)) }
@@ -85,7 +87,7 @@ func TestDriftIsTheExactProductRoundedUpAndTwoMilliseconds(t *testing.T) {
 // fraction, but the product is rounded to what a person expects, or up.
 func TestDriftIsNotLessThanTheDecimalsSay(t *testing.T) {
 	for range samples {
-		ttl, thousandths := randomTTL(longest), rand.Int64N(31)
+		ttl, thousandths := randomTTL(longest), random.Int64N(31)
 		factor := float64(thousandths) / 1000
 		want := ttl/1000*time.Duration(thousandths) + 2*ms
 		got := clock.Drift(ttl, factor)
@@ -126,7 +128,7 @@ func TestDriftIsNeverBelowTwoMilliseconds(t *testing.T) {
 func TestDriftGrowsWithTheTTLAndWithTheFactor(t *testing.T) {
 	for range samples {
 		ttl, factor := randomTTL(longest), randomFactor()
-		longer, larger := ttl+time.Duration(rand.Int64N(int64(longest-ttl)+1)), factor+(1-factor)*rand.Float64()
+		longer, larger := ttl+time.Duration(random.Int64N(int64(longest-ttl)+1)), factor+(1-factor)*random.Float64()
 		require.LessOrEqual(t, clock.Drift(ttl, factor), clock.Drift(longer, factor), "%v, %v by %v", ttl, longer, factor)
 		require.LessOrEqual(t, clock.Drift(ttl, factor), clock.Drift(ttl, larger), "%v by %v, %v", ttl, factor, larger)
 	}
@@ -145,9 +147,9 @@ func TestALongerTTLNeverMeansAnEarlierDeadline(t *testing.T) {
 
 func TestNothingOverflowsForSaneTTLs(t *testing.T) {
 	for range samples {
-		start := time.Duration(rand.Int64N(int64(century)))
+		start := time.Duration(random.Int64N(int64(century)))
 		ttl, factor := randomTTL(longest), randomFactor()
-		if rand.IntN(10) == 0 {
+		if random.IntN(10) == 0 {
 			start, ttl = century, longest
 		}
 		drift := clock.Drift(ttl, factor)
@@ -169,12 +171,12 @@ type world struct {
 // randomWorld draws one in which the server's clock is as fast as ratio times
 // the client's.
 func randomWorld(ratio *big.Rat) world {
-	rate := big.NewRat(rand.Int64N(2_000_000)+1, 1_000_000)
+	rate := big.NewRat(random.Int64N(2_000_000)+1, 1_000_000)
 	return world{
 		clientRate:   rate,
-		clientOffset: big.NewRat(rand.Int64N(int64(century)), rand.Int64N(1000)+1),
+		clientOffset: big.NewRat(random.Int64N(int64(century)), random.Int64N(1000)+1),
 		serverRate:   mul(rate, ratio),
-		serverOffset: big.NewRat(rand.Int64N(int64(century)), rand.Int64N(1000)+1),
+		serverOffset: big.NewRat(random.Int64N(int64(century)), random.Int64N(1000)+1),
 	}
 }
 
@@ -215,14 +217,14 @@ func TestADeadlineIsNeverLaterThanTheTrueExpiry(t *testing.T) {
 			add(one, f),
 			one,
 			slowest,
-			add(slowest, mul(sub(fastest, slowest), ratFloat(rand.Float64()))),
-		}[rand.IntN(5)]
+			add(slowest, mul(sub(fastest, slowest), ratFloat(random.Float64()))),
+		}[random.IntN(5)]
 		w := randomWorld(ratio)
 
-		began := big.NewRat(rand.Int64N(int64(longest)), rand.Int64N(1000)+1)
+		began := big.NewRat(random.Int64N(int64(longest)), random.Int64N(1000)+1)
 		told := began // the server may be told in the same moment; later is safer
-		if rand.IntN(2) == 0 {
-			told = add(began, big.NewRat(rand.Int64N(int64(time.Second)), 3))
+		if random.IntN(2) == 0 {
+			told = add(began, big.NewRat(random.Int64N(int64(time.Second)), 3))
 		}
 		until := deadline(w.client(began), ttl, factor)
 		requireAtMost(t, w.overAt(until), w.expiry(told, ttl),

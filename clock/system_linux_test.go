@@ -1,7 +1,6 @@
 package clock_test
 
 import (
-	"math/rand/v2"
 	"sync"
 	"syscall"
 	"testing"
@@ -97,17 +96,17 @@ func TestSystemKeepsUpWithTheMachine(t *testing.T) {
 	last, events := c.Elapsed(), 0
 	for range 10_000 {
 		var suspended, set time.Duration
-		switch rand.IntN(20) {
+		switch random.IntN(20) {
 		case 0:
-			suspended = rand.N(time.Hour)
+			suspended = time.Duration(random.Int64N(int64(time.Hour)))
 			events++
 		case 1:
-			set = rand.N(time.Hour) - time.Hour/2
+			set = time.Duration(random.Int64N(int64(time.Hour))) - time.Hour/2
 			events++
 		case 2:
-			m.interrupt = rand.N(10 * time.Millisecond) // another program runs between two readings
+			m.interrupt = time.Duration(random.Int64N(int64(10 * time.Millisecond))) // another program runs between two readings
 		}
-		m.pass(rand.N(time.Second), suspended, set)
+		m.pass(time.Duration(random.Int64N(int64(time.Second))), suspended, set)
 		now := c.Elapsed()
 		require.GreaterOrEqual(t, now, last)
 		require.InDelta(t, m.boot-began, now, float64(11*time.Millisecond)) // now may be from before the interruption

@@ -15,35 +15,23 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
       - run: sudo -E env "PATH=$PATH" .ci/run
+  # The job runs in the server's published image, because the tests of Sentinels and clusters take redis-server from PATH.
   servers:
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
-      matrix:
-        include:
-          - {image: "redis:7.2-alpine", source: redis/redis}
-          - {image: "redis:8.4-alpine", source: redis/redis}
-          - {image: "valkey/valkey:8-alpine", source: valkey-io/valkey}
-          - {image: "valkey/valkey:9-alpine", source: valkey-io/valkey}
+      matrix: {image: ["redis:7.2", "redis:8.4", "valkey/valkey:8", "valkey/valkey:9"]}
+    container: {image: "${{ matrix.image }}", options: --init}
     env:
-      REDLOCK_TEST_BACKEND: container
-      REDLOCK_TEST_IMAGE: ${{ matrix.image }}
+      REDLOCK_TEST_BACKEND: process
       REDLOCK_TEST_STRICT: "true" # a test fails if what it needs is missing
     steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make haproxy nutcracker chromium
       - uses: actions/checkout@v6
         with: {fetch-depth: 0} # the compatibility checks build released commits
       - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
-      - name: Install what the build and the tests need; the runner already has Chrome
-        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends libssl-dev haproxy nutcracker
-      - name: Put the image's version of redis-server and redis-cli on PATH
-        run: |
-          .ci/build-server "$REDLOCK_TEST_IMAGE" "https://github.com/${{ matrix.source }}" "$RUNNER_TEMP/server"
-          echo "$RUNNER_TEMP/server/bin" >>"$GITHUB_PATH"
-      - name: Test
-        run: |
-          test "$(command -v redis-server)" = "$RUNNER_TEMP/server/bin/redis-server"
-          make test-integration
+      - run: git config --global --add safe.directory "$PWD" && make test-integration
   library:
     runs-on: ubuntu-24.04
     strategy:

@@ -12,6 +12,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
+          - test REDLOCK_TEST_SEED= REDLOCK_TEST_HISTORIES=all
           - explore
           - soak
           - fuzz FUZZTIME=1000000x

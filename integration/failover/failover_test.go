@@ -18,6 +18,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/testkit/accident"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -71,7 +72,7 @@ func begin(t *testing.T) *rand.Rand {
 	t.Helper()
 	require.Positive(t, *rigs, "-rigs")
 	require.Positive(t, *accidents, "-accidents")
-	seed := cmp.Or(*seed, rand.Uint64())
+	seed := cmp.Or(*seed, seeds.Get())
 	t.Logf("-seed %d -accidents %d -rigs %d -only %q", seed, *accidents, *rigs, *only)
 	return rand.New(rand.NewPCG(seed, 0))
 }

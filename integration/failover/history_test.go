@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/accident"
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -30,7 +31,7 @@ func TestTheGuardKeepsOneHolderThroughRandomHistories(t *testing.T) {
 		t.Skip("needs a network that can be cut")
 	}
 	require.Positive(t, *atOnce, "-at-once")
-	first := cmp.Or(*seed, rand.Uint64N(1e9))
+	first := cmp.Or(*seed, seeds.Get())
 	running := make(chan struct{}, *atOnce)
 	var wg sync.WaitGroup
 	wg.Go(func() {

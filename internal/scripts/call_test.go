@@ -2,7 +2,6 @@ package scripts_test
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -13,7 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 )
+
+var random = seeds.Rand()
 
 // A tape is a connection that records what is written to it.
 type tape struct {
@@ -36,19 +38,19 @@ func wireSize(t *testing.T, call *scripts.Call) int {
 }
 
 func randomKeys(longest int) []string {
-	keys := make([]string, 1+rand.IntN(128))
+	keys := make([]string, 1+random.IntN(128))
 	for i := range keys {
-		keys[i] = strings.Repeat("k", 1+rand.IntN(longest))
+		keys[i] = strings.Repeat("k", 1+random.IntN(longest))
 	}
 	return keys
 }
 
 func randomCall() *scripts.Call {
-	longest := []int{16, 200, 2000}[rand.IntN(3)]
+	longest := []int{16, 200, 2000}[random.IntN(3)]
 	keys := randomKeys(longest)
-	token := strings.Repeat("t", 22+rand.IntN(100))
-	ttl := time.Duration(rand.Int64N(int64(366 * 24 * time.Hour)))
-	number := 1 + rand.Int64N(limit-1)
+	token := strings.Repeat("t", 22+random.IntN(100))
+	ttl := time.Duration(random.Int64N(int64(366 * 24 * time.Hour)))
+	number := 1 + random.Int64N(limit-1)
 	all := []*scripts.Call{
 		scripts.Acquire(keys, token, ttl, scripts.Fencing{}),
 		scripts.Acquire(keys, token, ttl, scripts.Fencing{Least: number, TTL: 2 * ttl}),
@@ -57,7 +59,7 @@ func randomCall() *scripts.Call {
 		scripts.Confirm(keys, token, scripts.Fencing{Least: number, TTL: ttl}),
 		scripts.Refill(keys, token, ttl, scripts.Fencing{Least: number, TTL: ttl}),
 	}
-	return all[rand.IntN(len(all))]
+	return all[random.IntN(len(all))]
 }
 
 // Size decides whether a call fits into a socket's buffer, so an estimate that

@@ -3,7 +3,6 @@ package scripts_test
 import (
 	"encoding/binary"
 	"math"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -216,18 +215,18 @@ func FuzzParseRelease(f *testing.F) {
 
 func TestWhateverAcquireMayAnswerIsParsed(t *testing.T) {
 	for range 2000 {
-		keys := 1 + rand.IntN(128)
-		want := scripts.Acquired{Granted: rand.IntN(2) == 0}
+		keys := 1 + random.IntN(128)
+		want := scripts.Acquired{Granted: random.IntN(2) == 0}
 		if want.Granted {
-			want.Fence = rand.Int64N(limit)
+			want.Fence = random.Int64N(limit)
 		} else {
-			want.Wait = time.Duration(rand.Int64N(math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
-			if rand.IntN(4) == 0 {
+			want.Wait = time.Duration(random.Int64N(math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+			if random.IntN(4) == 0 {
 				want.Wait = scripts.Forever
 			}
-			want.Held = rand.Perm(keys)[:1+rand.IntN(keys)]
-			if want.Foreign = rand.IntN(2) == 0; !want.Foreign {
-				want.Mark, want.Owner = 'v', []string{"", "db1:17", "Zoë"}[rand.IntN(3)]
+			want.Held = random.Perm(keys)[:1+random.IntN(keys)]
+			if want.Foreign = random.IntN(2) == 0; !want.Foreign {
+				want.Mark, want.Owner = 'v', []string{"", "db1:17", "Zoë"}[random.IntN(3)]
 			}
 		}
 		got, err := scripts.ParseAcquire(encodeAcquired(want), keys)

@@ -16,7 +16,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -25,6 +24,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 )
 
 // The packages whose tests are run, after those of the package that has the
@@ -88,7 +89,7 @@ func hunt(ctx context.Context, run string, sample int, packages []string, trust 
 		return stale
 	}
 	if sample > 0 {
-		rand.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
+		seeds.Rand().Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 		chosen = chosen[:min(sample, len(chosen))]
 	}
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -14,10 +13,11 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
+	"github.com/redquorum/go-redlock/internal/testkit/seeds"
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "seed of the first history, the next have the next; 0: by chance")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first history, the next have the next; 0: REDLOCK_TEST_SEED, or by chance")
 	histories = flag.Int("histories", 0, "how many histories a test plays; 0: a few hundred or thousand")
 )
 
@@ -49,8 +49,7 @@ func newSearch(t *testing.T, usual int, play func(seed uint64) *record) *search 
 // newControl returns a search that is meant to find something, and so is never shortened.
 func newControl(t *testing.T, limit int, play func(seed uint64) *record) *search {
 	t.Helper()
-	seed := cmp.Or(*firstSeed, uint64(rand.Uint32()))
-	return &search{test: t.Name(), play: play, seed: seed, count: cmp.Or(*histories, limit), counts: make(counts)}
+	return &search{test: t.Name(), play: play, seed: cmp.Or(*firstSeed, seeds.Get()), count: cmp.Or(*histories, limit), counts: make(counts)}
 }
 
 // isBroad reports whether a search plays its usual number of histories, which meet everything that can
