@@ -550,19 +550,14 @@ func TestASingleAttemptWaitsForNobody(t *testing.T) {
 func TestAHolderWithoutAKeyWhereTheOthersQueueCallsThem(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
-		first, other := held(t, c), newLocker(t, c, slowPoll)
+		holder, other := newLocker(t, c), newLocker(t, c, slowPoll)
+		distant(c)
+		queueNode := c.Node(other.QueueNode(job))
+		queueNode.Set(job, "somebody else's", time.Hour)
+		k := acquired(t, holder, job)
 		got := wait(t.Context(), other)
-		time.Sleep(time.Second)
-		node, _ := queued(t, c)
-		release(t, requireGrant(t, got, release(t, first), soon))
-
-		c.Node(node).Set(job, "somebody else's", time.Second)
-		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Hour), withRefill(false)) // Otherwise the key would spread.
-		time.Sleep(time.Second)
-		got = wait(t.Context(), other)
-		time.Sleep(time.Minute + time.Second)
-		_, _, hasKey := c.Node(node).Get(job)
-		require.False(t, hasKey)
+		time.Sleep(soon) // The waiter joins the queue, and the lock has no time to spread.
+		require.True(t, queueNode.Delete(job))
 		requireGrant(t, got, release(t, k), soon)
 	})
 }
