@@ -50,10 +50,11 @@
 // its other descendants. Nobody renews the lock then. A job that is suspended until only --grace is
 // left of its lock is killed, without time to clean up, and redlock ends with status 195 after fg.
 //
-// The helper process is then called lock-monitor. It needs a list of processes, from /proc on Linux and
-// from /bin/ps elsewhere. Without one, redlock prints a warning, and the program cannot use the terminal.
-// The helper cannot always tell the job's orphans from those of a calling script, and may kill these
-// too. On Linux that concerns only a SIGKILL to redlock within a second or so of their start.
+// Two helper processes called lock-helper then run beside the program. They also kill the job if redlock
+// is stopped in any other way until its lock ends. They cannot always tell the job's orphans from those
+// of a calling script, and may kill these too. On Linux, that concerns only a SIGKILL to redlock within a
+// second or so of their start. The helpers need /proc on Linux, and /bin/ps elsewhere. Without that, the
+// program gets the terminal in a group of its own, so a pager behind redlock waits for its end.
 //
 // # Combining flags
 //

@@ -412,7 +412,6 @@ func (r *runner) runCommand(ctx context.Context, lock *redlock.Lock, signals *ch
 			}
 			return lock.Validity() - r.grace
 		},
-		NoTerminal: func(err error) { r.warnings.Warn("the command cannot use the terminal", "reason", err) },
 		Trouble: func(err error) {
 			r.log.Error("the command cannot be signalled", "names", lock.Names(), "lock_held", lock.Err() == nil, "reason", err)
 		},

@@ -79,10 +79,10 @@ func TestAProcessOfAnotherUserIsWaitedForOrReported(t *testing.T) {
 	cmd := commandLine(t, cluster, "run", "--ttl", "10s", "--grace", "1s", "job", "--", "sh", "-c", "echo $$; read line")
 	cmd.Dir = t.TempDir()
 	require.NoError(t, os.Chmod(filepath.Dir(cmd.Dir), 0o755))
-	self, err := os.ReadFile(cmd.Path)
-	require.NoError(t, err)
+	self := cmd.Path
 	cmd.Path = filepath.Join(cmd.Dir, "redlock")
-	require.NoError(t, os.WriteFile(cmd.Path, self, 0o755))
+	// If this process wrote the copy, another test's fork could keep it open, and it could not be executed.
+	require.NoError(t, exec.CommandContext(t.Context(), "install", self, cmd.Path).Run())
 	// It stays in this session, where another process can join the job's group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	p := startCommand(t, cmd)

@@ -70,7 +70,7 @@ func TestOnATerminalEachSignalReachesTheCommandOnce(t *testing.T) {
 			screen, p := onTerminal(t, cluster, `"$R" run `+test.run+job)
 			screen.await("ready", 1)
 			for i := 1; i <= 3; i++ {
-				if test.typed {
+				if test.typed && i < 3 { // The last one must not be taken for a copy of those before.
 					screen.send(ctrlC)
 				} else {
 					p.signal(syscall.SIGINT)
@@ -184,6 +184,44 @@ func TestACommandThatWasSuspendedForTooLongIsKilledBeforeItsLockEnds(t *testing.
 			assert.Contains(t, screen.shown.String(), "renewed in time, so the lock is lost")
 		})
 	}
+}
+
+// nano stops its whole group, and redlock has no time to act.
+func TestAJobThatStopsItsGroupForTooLongIsKilled(t *testing.T) {
+	t.Parallel()
+	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")
+	screen, p := onTerminal(t, cluster, jobControl("--ttl 8s", `echo $$ >`+file+`; sleep 1; kill -STOP 0`))
+	screen.await("stopped with 147", 1)
+	requireFree(t, cluster)
+	assert.False(t, isAlive(t, file), "fg would continue it at once")
+	screen.send("continue\n")
+	screen.await("ended with 195", 1)
+	assert.Equal(t, 0, p.status())
+}
+
+func TestKillingTheGroupOnATerminalKillsACommandThatHasLeftIt(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "id")
+	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
+"$R" run job -- timeout 60 sh -c 'echo $$ >`+file+`; sleep 1; echo ready; exec sleep 60' & read line; kill -KILL %1; read line`)
+	screen.await("ready", 1)
+	screen.send("\n")
+	require.Eventually(t, func() bool { return !isAlive(t, file) }, eventually, 10*time.Millisecond)
+	screen.send("\n")
+	assert.Equal(t, 0, p.status())
+}
+
+func TestACommandThatTakesTheTerminalKeepsItOverASuspensionAndGivesItBack(t *testing.T) {
+	t.Parallel()
+	const shell = `"$R" run job -- bash --norc -i -c 'suspend; stty sane; kill -KILL $$'`
+	script := filepath.Join(t.TempDir(), "script")
+	require.NoError(t, os.WriteFile(script, []byte(shell+`; read line; echo "got $line"`), 0o600))
+	screen, p := onTerminal(t, redlocktest.Start(t, 1), "set -m; sh "+script+`; echo "stopped"; read line; fg >/dev/null`)
+	screen.await("stopped", 1)
+	time.Sleep(time.Second) // The script stops before redlock does.
+	screen.send("continue\nmore\n")
+	screen.await("got more", 1)
+	assert.Equal(t, 0, p.status())
 }
 
 func TestOnATerminalACommandRunsForLongerThanItsTTL(t *testing.T) {

@@ -434,7 +434,7 @@ func TestRunDescribesItsFailuresInJSON(t *testing.T) {
 	var got failure
 	require.NoError(t, json.Unmarshal([]byte(stderr), &got), stderr)
 	assert.Equal(t, 193, got.Error.Status)
-	assert.Contains(t, got.Error.Message, "is held by")
+	assert.Regexp(t, "is held (or wanted )?by", got.Error.Message, "one refusal and the failure can decide it")
 	require.Len(t, got.Error.Nodes, 3)
 	for i, n := range got.Error.Nodes {
 		assert.Equal(t, cluster.Node(i).Addr(), n.Node)

@@ -26,8 +26,6 @@ type Options struct {
 	TimeLeft func() time.Duration
 	// Trouble is told when the job cannot be sent a signal.
 	Trouble func(error)
-	// NoTerminal is told why the job cannot use the terminal that this process has.
-	NoTerminal func(error)
 }
 
 // Result says how a command ended.

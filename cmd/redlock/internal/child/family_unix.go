@@ -20,7 +20,9 @@ func (p process) is(other process) bool { return p.id == other.id && p.start == 
 func (p process) isZombie() bool { return p.state == 'Z' }
 
 // runs reports whether p is neither stopped nor a zombie.
-func (p process) runs() bool { return p.state != 'T' && p.state != 't' && !p.isZombie() }
+func (p process) runs() bool { return !p.isStopped() && !p.isZombie() }
+
+func (p process) isStopped() bool { return p.state == 'T' || p.state == 't' }
 
 // noGroup is the shared group of a command that has a group of its own.
 const noGroup = -1
@@ -103,13 +105,13 @@ func withDescendants(all []process, isRoot func(process) bool) (found []process)
 	return found
 }
 
-// signal sends s to the members that match, and returns the last error. The monitors of inner runs get
+// signal sends s to the members that match, and returns the last error. The witnesses of inner runs get
 // it first, so that those runs see that they need not pass it on.
 func (f *family) signal(s syscall.Signal, matches func(process) bool) (failed error) {
 	members := f.members()
-	for _, monitors := range []bool{true, false} {
+	for _, helpers := range []bool{true, false} {
 		for _, p := range members {
-			if p.isMonitor() != monitors || !matches(p) {
+			if p.isHelper() != helpers || !matches(p) {
 				continue
 			}
 			if err := p.signal(s); err != nil {

@@ -14,7 +14,7 @@ import (
 // supervisor would send to a whole job go to the group: a shell that alone is terminated would leave
 // behind what it has just started. The rest means something to the command only.
 func (j *job) pass(s syscall.Signal) {
-	wholeGroup := j.askMonitor(request{}).saw(s)
+	wholeGroup := j.sharing != nil && j.sharing.witness.match(s)
 	lacks := func(p process) bool { return !wholeGroup || p.group != j.family.shared }
 	lacksInGroup := func(p process) bool { return lacks(p) && j.inGroup(p) }
 	switch s {
@@ -28,6 +28,11 @@ func (j *job) pass(s syscall.Signal) {
 		}
 	case syscall.SIGTERM:
 		j.report(s, j.signal(s, lacks))
+	case syscall.SIGTSTP:
+		if j.tty != nil && sessionOf(j.leader) == j.leader { // The system discards SIGTSTP there, as under setsid.
+			s = syscall.SIGSTOP
+		}
+		j.report(s, j.signal(s, lacksInGroup))
 	case syscall.SIGWINCH:
 		_ = j.signal(s, lacksInGroup) // It means too little for a report.
 	default:

@@ -16,7 +16,8 @@ type job struct {
 	Options
 	leader  int // the command's id, which is also that of its group if it has one of its own
 	family  *family
-	monitor *monitor // nil unless the command is in our group
+	tty     *terminal // nil if there is none
+	sharing *sharing  // nil unless the command is in our group
 
 	result     Result
 	ended      bool           // the command has; there may be more in the group
@@ -82,7 +83,7 @@ func (j *job) attend(ctx context.Context, changed <-chan os.Signal) {
 			j.suspension.wanted = true
 			j.suspendIfDue()
 		case <-j.heartbeat:
-			j.askMonitor(request{})
+			j.tellMonitor(false)
 		case <-j.suspension.recheck:
 			j.suspendIfDue()
 		case <-lost:
@@ -121,11 +122,15 @@ func (j *job) noteEnd(status syscall.WaitStatus) {
 	if status.Signaled() {
 		j.result.Status = 128 + int(status.Signal())
 	}
-	// A signal to the whole group may have ended the command before we have read our own copy.
-	group := j.askMonitor(request{})
-	for _, s := range slices.Concat(ending, crashing) {
-		if s := s.(syscall.Signal); group.saw(s) {
-			j.noteEnding(s)
+	j.tellMonitor(false)
+	if j.sharing != nil {
+		// A signal to the whole group may have ended the command before we have read our own copy.
+		w := &j.sharing.witness
+		w.update()
+		for n, count := range w.unmatched {
+			if s := syscall.Signal(n); count > 0 && mayEnd(s) {
+				j.noteEnding(s)
+			}
 		}
 	}
 	j.ended = true
@@ -136,7 +141,7 @@ func (j *job) noteEnd(status syscall.WaitStatus) {
 func (j *job) noteStop(status syscall.WaitStatus) {
 	by := syscall.Signal(status >> 8 & 0xff) // StopSignal does not return SIGSTOP on all systems.
 	j.suspension.halted = true
-	if slices.Contains(stopping, os.Signal(by)) {
+	if slices.Contains(stopping, os.Signal(by)) || j.tty.isWith(j.leader) {
 		j.suspension.wanted = true
 	}
 }
@@ -156,19 +161,24 @@ func (j *job) noteEnding(s syscall.Signal) {
 
 func mayEnd(s os.Signal) bool { return slices.Contains(ending, s) || slices.Contains(crashing, s) }
 
-// askMonitor also tells the monitor how long the job may run, whatever becomes of this process.
-func (j *job) askMonitor(r request) reply {
-	if j.monitor == nil {
-		return reply{}
+// tellMonitor says how long the job may run whatever becomes of this process, and learns whether the
+// monitor has already killed it.
+func (j *job) tellMonitor(suspended bool) {
+	if j.sharing == nil {
+		return
 	}
-	r.Leader = int64(j.leader)
-	r.KillAfter = max(j.TimeLeft(), 0) + j.Grace
-	j.heartbeat = time.After(min(max(r.KillAfter/8, time.Millisecond), time.Second))
-	answer := j.monitor.ask(r)
-	if answer.Killed {
+	left := max(j.TimeLeft(), 0) + j.Grace
+	j.heartbeat = time.After(min(max(left/8, time.Millisecond), time.Second))
+	killed := j.sharing.monitor.ask(jobState{Leader: int64(j.leader), KillAfter: left, Suspended: suspended})
+	if killed {
 		j.result.Stopped = true
 	}
-	return answer
+}
+
+func (j *job) forgetSignals() {
+	if j.sharing != nil {
+		j.sharing.witness.forget()
+	}
 }
 
 // groupGone says whether nobody is left in the group. The command itself has been

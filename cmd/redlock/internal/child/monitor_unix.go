@@ -3,103 +3,118 @@
 package child
 
 import (
-	"cmp"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
 	"os"
-	"os/exec"
+	"os/signal"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
+
+	"github.com/redquorum/go-redlock/clock"
 )
 
-// monitorName is the name of a monitor's process. It lacks "redlock", so that pkill spares it.
-const monitorName = "lock-monitor"
-
-func (p process) isMonitor() bool { return p.name == monitorName }
-
-// A monitor is a second process of this program, in the process group that we share with the command.
-// It does what we cannot do ourselves:
+// A monitor is a helper that kills a job in our process group if we die, or stay stopped until the lock
+// ends. A [watchdog] would kill the whole group, with the caller in it. And after a suspension we would be
+// too late ourselves, because the shell's fg continues the job at the same moment as us.
 //
-//   - It gets the signals that go to the whole group, and so tells them from those that were sent to
-//     us alone, which we must pass on. Go does not show a signal's sender.
-//   - It kills the job if the lock runs out while we are stopped. The shell's fg would continue the job
-//     at the same moment as us.
-//   - It kills the job if we die. A [watchdog] would kill the whole group, with the caller in it.
-//
-// monitor_serve_unix.go is the other side.
-type monitor struct {
-	process  *exec.Cmd
-	requests io.WriteCloser
-	replies  *os.File
-	unread   int // replies that were too late for their request
-}
+// It has a session of its own, so that a SIGKILL or SIGSTOP to the group spares it. Its reply says
+// whether it has killed the job.
+type monitor struct{ helper[jobState, bool] }
 
-// A request tells a monitor the state of the job. Each gets one reply.
-type request struct {
+// jobState is what a monitor is told.
+type jobState struct {
 	Leader    int64         // the command's id
-	KillAfter time.Duration // unless another request comes first
-	Suspended bool          // the job has stopped, and we are about to
+	KillAfter time.Duration // unless another state comes first
+	Suspended bool          // the job has stopped, and redlock is about to
 }
 
-type reply struct {
-	Seen   uint64 // has bit n if the group has just got signal n
-	Killed bool   // the monitor has killed the job
+// monitoring is the state of a monitor's process.
+type monitoring struct {
+	clock clock.Clock
+
+	mu       sync.Mutex // guards what follows
+	family   *family
+	job      jobState
+	deadline time.Duration
+	timer    *time.Timer // calls enforce
+	killed   bool
 }
 
-func (r reply) saw(s syscall.Signal) bool { return r.Seen&(1<<s) != 0 }
+func serveAsMonitor() {
+	signal.Ignore(slices.Concat(ending, crashing)...) // A supervisor may send these to every process.
+	signal.Ignore(syscall.SIGPIPE)
+	head := os.Getppid()
+	shared, err := syscall.Getpgid(head)
+	if err != nil {
+		return
+	}
+	m := &monitoring{clock: clock.System(), family: newFamily(head, shared)}
+	m.timer = time.AfterFunc(clock.Longest, m.enforce)
+	if m.family.adopts {
+		go m.followNeighbours()
+	}
+	serve(m.update)
 
-// replyTimeout keeps a monitor that somebody has stopped from holding us up.
-const replyTimeout = time.Second
-
-// startMonitor returns when the monitor is ready.
-func startMonitor() (*monitor, error) {
-	program, err := ownProgram()
-	if err != nil {
-		return nil, err
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.job.Leader != 0 {
+		m.family.adopts = false
+		m.killLocked()
 	}
-	if len(listProcesses()) == 0 {
-		return nil, errors.New("processes cannot be listed, as without /proc")
-	}
-	replies, theirEnd, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	m := &monitor{replies: replies, process: &exec.Cmd{Path: program, Args: []string{monitorName}, Env: []string{}, Stdout: theirEnd}}
-	if m.requests, err = m.process.StdinPipe(); err == nil {
-		err = m.process.Start()
-	}
-	_ = theirEnd.Close() // Nothing was written.
-	if err == nil {
-		err = binary.Read(replies, binary.NativeEndian, new(reply))
-	}
-	if err != nil {
-		m.dismiss()
-		return nil, fmt.Errorf("starting %s: %w", monitorName, err)
-	}
-	return m, nil
 }
 
-// ask returns the zero reply if the monitor does not answer.
-func (m *monitor) ask(r request) (answer reply) {
-	err := cmp.Or(binary.Write(m.requests, binary.NativeEndian, r), m.replies.SetReadDeadline(time.Now().Add(replyTimeout)))
-	if err != nil {
-		return reply{}
+func (m *monitoring) update(job jobState) (killed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.job = job
+	m.deadline = m.clock.Elapsed() + job.KillAfter
+	m.timer.Reset(0)
+	return m.killed
+}
+
+// followNeighbours notes who is no part of the job, for as long as redlock lives to adopt the job's
+// orphans. It looks every second, or less often if that would take more than 1 % of a core.
+func (m *monitoring) followNeighbours() {
+	for pause := time.Second; ; {
+		time.Sleep(pause)
+		m.mu.Lock()
+		began := m.clock.Elapsed()
+		neighbours := m.family.neighboursNow()
+		if os.Getppid() == m.family.head {
+			m.family.neighbours = neighbours
+		}
+		pause = max(time.Second, 100*(m.clock.Elapsed()-began))
+		m.mu.Unlock()
 	}
-	for m.unread++; m.unread > 0; m.unread-- {
-		if binary.Read(m.replies, binary.NativeEndian, &answer) != nil {
-			return reply{}
+}
+
+// enforce keeps the job from running without a redlock that renews its lock.
+func (m *monitoring) enforce() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	left := m.deadline - m.clock.Elapsed()
+	if left <= 0 {
+		m.killLocked()
+		return
+	}
+	// The shell takes a script for stopped before redlock is, so fg can come just before redlock stops itself.
+	runningLeader := func(p process) bool { return p.id == int(m.job.Leader) && p.runs() }
+	if m.job.Suspended && slices.ContainsFunc(m.family.members(), runningLeader) {
+		_ = sendTo(m.family.head, syscall.SIGCONT)
+	}
+	m.timer.Reset(min(left, time.Second)) // A timer stands still while the machine sleeps.
+}
+
+// killLocked kills the job. It repeats that, because a member can start another just before it dies.
+// Nobody is there to hear of a failure.
+func (m *monitoring) killLocked() {
+	m.killed = true
+	alive := func(p process) bool { return !p.isZombie() }
+	for end := m.clock.Elapsed() + reaping; m.clock.Elapsed() < end; time.Sleep(time.Millisecond) {
+		_ = m.family.signal(syscall.SIGKILL, alive)
+		_ = sendTo(-int(m.job.Leader), syscall.SIGKILL) // It may have made a group of its own, as timeout does.
+		if !slices.ContainsFunc(m.family.members(), alive) {
+			return
 		}
 	}
-	return answer
-}
-
-// dismiss ends the monitor without harm to the job, and waits for it.
-func (m *monitor) dismiss() {
-	if m.process.Process != nil {
-		_ = m.process.Process.Kill() // If somebody else has done so, it has been reaped already.
-		_ = m.process.Wait()
-	}
-	_ = m.replies.Close()
 }

@@ -11,9 +11,14 @@ import (
 // ownProgram works even after an upgrade has replaced the file.
 func ownProgram() (string, error) { return "/proc/self/exe", nil }
 
-// listProcesses returns nothing if there is no /proc, or its ids are those of another namespace.
+// canList reports whether there is a /proc, and its ids are those of our namespace.
+func canList() bool {
+	self, ok := readProcess("self")
+	return ok && self.id == os.Getpid()
+}
+
 func listProcesses() (all []process) {
-	if self, ok := readProcess("self"); !ok || self.id != os.Getpid() {
+	if !canList() {
 		return nil
 	}
 	entries, _ := os.ReadDir("/proc") // A part of the list is better than none.

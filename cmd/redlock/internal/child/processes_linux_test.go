@@ -26,8 +26,8 @@ func FuzzTheNameOfAProcessDoesNotChangeItsAncestry(f *testing.F) {
 func FuzzALineOfPSDoesNotChangeTheNext(f *testing.F) {
 	f.Add("  3 2 3 Z")
 	f.Fuzz(func(t *testing.T, line string) {
-		all := parsePS(line + "\n    7     5     6 T+   lock-monitor (redlock)\n")
-		require.Equal(t, process{id: 7, parent: 5, group: 6, state: 'T', name: monitorName}, all[len(all)-1])
+		all := parsePS(line + "\n    7     5     6 T+   lock-helper (redlock)\n")
+		require.Equal(t, process{id: 7, parent: 5, group: 6, state: 'T', name: helperName}, all[len(all)-1])
 	})
 }
 

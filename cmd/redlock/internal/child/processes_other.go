@@ -9,6 +9,8 @@ import (
 
 func ownProgram() (string, error) { return os.Executable() }
 
+func canList() bool { return true }
+
 func listProcesses() []process { return listWithPS() }
 
 // signal sends s to p, unless p has ended.

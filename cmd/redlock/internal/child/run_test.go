@@ -64,8 +64,7 @@ func run(ctx context.Context, t *testing.T, script string, timeLeft time.Duratio
 			}
 			return timeLeft
 		},
-		NoTerminal: func(err error) { t.Error(err) },
-		Trouble:    func(err error) { t.Error(err) },
+		Trouble: func(err error) { t.Error(err) },
 	})
 	require.NoError(t, err)
 	return result, out.text.String()

@@ -14,7 +14,7 @@ import (
 )
 
 // Run starts cmd and returns when it has ended. The command gets a process group of its own, unless
-// this process has a terminal. Then "the group" below means the command's descendants in our own group.
+// it can share ours on a terminal. Then "the group" below means the command's descendants in our own group.
 //
 // When ctx ends first, the whole group gets SIGTERM, and what is left of it
 // after the grace period SIGKILL; Run returns when all of it has ended. If the
@@ -37,20 +37,30 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	adoptOrphans()
-	j := &job{Options: o}
-	// The monitor or watchdog starts first, so that it is no member of the family.
-	var dog *watchdog
-	if j.monitor = monitorIfOnTerminal(o.NoTerminal); j.monitor != nil {
-		defer j.monitor.dismiss()
-		j.family = newFamily(os.Getpid(), syscall.Getpgrp())
+	j := &job{Options: o, tty: openTerminal()}
+	if j.tty != nil {
+		defer j.tty.close()
+		j.sharing = startSharing()
 		o.Signals.collectStops(stopping...)
-		defer signal.Ignore(syscall.SIGTTOU) // Nobody will stop us for it, so a message would be retried for ever.
 	} else {
-		dog = startWatchdog()
-		defer dog.dismiss()
-		j.family = newFamily(os.Getpid(), noGroup)
 		o.Signals.collectStops(syscall.SIGTSTP)
 	}
+	cmd.SysProcAttr = new(syscall.SysProcAttr)
+	var dog *watchdog
+	if j.sharing != nil {
+		defer j.sharing.end()
+		j.family = j.sharing.family
+	} else {
+		dog = startWatchdog() // It starts first, so that it is no member of the family.
+		defer dog.dismiss()
+		j.family = newFamily(os.Getpid(), noGroup)
+		cmd.SysProcAttr.Setpgid = true
+		if j.tty.isWith(syscall.Getpgrp()) {
+			cmd.SysProcAttr.Foreground = true
+			cmd.SysProcAttr.Ctty = j.tty.fd
+		}
+	}
+	defer j.reclaimTerminal()
 	o.Signals.collect(others)
 	o.Signals.collect(crashing)
 	changed := make(chan os.Signal, 1)
@@ -59,7 +69,6 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	if o.TimeLeft() <= 0 { // Until now, Ctrl-Z has stopped this process.
 		return Result{Stopped: true}, nil
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: j.monitor == nil}
 	dieWithParent(cmd.SysProcAttr)
 	cmd, err := start(cmd)
 	if err != nil {
@@ -67,22 +76,23 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (Result, error) {
 	}
 	j.leader = cmd.Process.Pid
 	dog.guard(j.leader)
-	j.askMonitor(request{})
+	j.forgetSignals() // One that came before the command must be passed on.
+	j.tellMonitor(false)
 	j.attend(ctx, changed)
 	_ = cmd.Wait() // The command has been reaped, so this only waits for its output.
 	return j.result, nil
 }
 
-// monitorIfOnTerminal returns nil if the command is to have a group of its own.
-func monitorIfOnTerminal(failed func(error)) *monitor {
-	if !hasTerminal() {
-		return nil
+// reclaimTerminal takes the terminal back from a command that has ended, or the caller could not read it.
+func (j *job) reclaimTerminal() {
+	if j.tty == nil {
+		return
 	}
-	m, err := startMonitor()
-	if err != nil {
-		failed(err)
+	// From the background, this and any later message would cause SIGTTOU, which no longer stops us.
+	signal.Ignore(syscall.SIGTTOU)
+	if j.leader != 0 {
+		j.tty.handOver(j.leader, syscall.Getpgrp())
 	}
-	return m
 }
 
 // start returns the command that has started: cmd, or a shell that runs its file.

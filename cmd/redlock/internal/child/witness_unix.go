@@ -1,0 +1,80 @@
+//go:build darwin || dragonfly || freebsd || linux || netbsd || openbsd
+
+package child
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// A witness is a helper in the process group that we share with the command. It gets the signals that go
+// to the whole group, and so tells them from those that were sent to us alone, which we must pass on.
+// Go does not show where a signal has come from.
+type witness struct {
+	helper[byte, signalCounts]
+	unmatched signalCounts  // the group's signals whose copies we have not read yet
+	countedAt [32]time.Time // when each count last grew
+}
+
+// signalCounts has a number for each signal.
+type signalCounts [32]uint16
+
+// update fetches the witness's new signals. The system merges signals that come in quick succession, so
+// some are never matched. They must not hide later ones.
+func (w *witness) update() {
+	now := time.Now()
+	for s, n := range w.ask(0) {
+		if now.Sub(w.countedAt[s]) > together {
+			w.unmatched[s] = 0
+		}
+		if n > 0 {
+			w.unmatched[s] += n
+			w.countedAt[s] = now
+		}
+	}
+}
+
+// match reports whether a signal that we have read went to the whole group.
+func (w *witness) match(s syscall.Signal) bool {
+	w.update()
+	if w.unmatched[s] == 0 {
+		return false
+	}
+	// Stop signals discard some copies of SIGCONT, so they cannot be counted. Passing one on by mistake
+	// would cancel the next Ctrl-Z.
+	if s != syscall.SIGCONT {
+		w.unmatched[s]--
+	}
+	return true
+}
+
+// forget drops the signals so far.
+func (w *witness) forget() {
+	w.update()
+	w.unmatched = signalCounts{}
+}
+
+// serveAsWitness must run on the main thread. The system signals the newest process of a group first, and
+// prefers its main thread. So a signal about which redlock asks has been handled before the request is read.
+func serveAsWitness() {
+	signals := make(chan os.Signal, 64)
+	signal.Notify(signals, slices.Concat(ending, crashing, others, stopping)...)
+	serve(func(byte) (counts signalCounts) {
+		// Stop waits until every signal that has been handled is in its channels.
+		barrier := make(chan os.Signal, 1)
+		signal.Notify(barrier, syscall.SIGWINCH)
+		signal.Stop(barrier)
+
+		for len(signals) > 0 {
+			s := <-signals
+			counts[s.(syscall.Signal)]++
+			if slices.Contains(stopping, s) { // It discards a SIGCONT that is pending here, but perhaps not in redlock.
+				counts[syscall.SIGCONT] = max(counts[syscall.SIGCONT], 1)
+			}
+		}
+		return counts
+	})
+}
