@@ -2,8 +2,10 @@ package pool_test
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -519,4 +521,44 @@ func TestAQuietPoolPausesOnlyIfItsServerHasOutlivedTheStartOfTheNext(t *testing.
 			require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, want, end)
 		})
 	}
+}
+
+// A patientBox waits for a slow proof, and notes for each timeout whether its call had been sent.
+type patientBox struct {
+	*box
+	overdue chan bool
+}
+
+func (patientBox) WaitsUntil() time.Duration           { return math.MaxInt64 }
+func (b patientBox) Overdue(_ int, _ error, sent bool) { b.overdue <- sent }
+
+func TestACallThatHasWaitedForItsProofIsTimedOutAgainInFlight(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		f, _ := guardable(t, nil)
+		answer := f.handle
+		f.opened = func(int, net.Conn) bool {
+			if slow.Load() {
+				time.Sleep(2 * timeout)
+			}
+			return true
+		}
+		f.handle = func(n int, conn net.Conn, args []string) string {
+			if slow.Load() && slices.Contains(args, "token") {
+				time.Sleep(3 * timeout)
+			}
+			return answer(n, conn, args)
+		}
+		r := f.rig(t, withFailoverGuard)
+		r.mustCall(t, renew())
+		slow.Store(true)
+		time.Sleep(5 * time.Second)
+
+		b := patientBox{newBox(), make(chan bool, 4)}
+		require.NoError(t, b.await(t, r.send(b, renew())).Err)
+		require.Len(t, b.overdue, 2)
+		require.Equal(t, []bool{false, true}, []bool{<-b.overdue, <-b.overdue})
+		time.Sleep(time.Second) // for the last connection
+	})
 }

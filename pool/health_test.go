@@ -615,3 +615,33 @@ func TestADialerThatPanicsHarmsNothing(t *testing.T) {
 		r.mustCall(t, renew())
 	})
 }
+
+// halfBrokenConn fails to write, while its reads go on waiting.
+type halfBrokenConn struct {
+	net.Conn
+	broken *atomic.Bool
+}
+
+func (c halfBrokenConn) Write(p []byte) (int, error) {
+	if c.broken.Swap(false) {
+		return 0, syscall.EPIPE
+	}
+	return c.Conn.Write(p)
+}
+
+func TestAWriteThatFailsEndsTheConnectionAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var broken atomic.Bool
+		f := serve(t, new(fake))
+		r := f.rig(t, withDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := f.dial(ctx, network, addr)
+			return halfBrokenConn{conn, &broken}, err
+		}))
+		r.mustCall(t, renew())
+		broken.Store(true)
+		began := time.Now()
+		r.mustCall(t, renew())
+		require.Zero(t, time.Since(began))
+	})
+}

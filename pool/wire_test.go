@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
@@ -272,4 +274,42 @@ func TestLegalRepliesAreNeverRefused(t *testing.T) {
 		_, err := receive([]byte(stream), 2)
 		assert.ErrorIs(t, err, io.EOF, name)
 	}
+}
+
+// deadlineConn keeps the read deadlines that it is given.
+type deadlineConn struct {
+	net.Conn
+	deadlines []time.Time
+}
+
+func (c *deadlineConn) SetReadDeadline(t time.Time) error {
+	c.deadlines = append(c.deadlines, t)
+	return nil
+}
+
+func TestAReadDeadlineIsClearedOnlyIfThereIsOne(t *testing.T) {
+	t.Parallel()
+	conn, some := new(deadlineConn), time.Unix(1, 0)
+	w := pool.NewWire(conn)
+	for _, deadline := range []time.Time{{}, some, {}, {}} {
+		require.NoError(t, w.SetReadDeadline(deadline))
+	}
+	require.Equal(t, []time.Time{some, {}}, conn.deadlines)
+}
+
+// Without INFO, the pool must ask for a slot map to learn that there is none.
+func TestTheLimitsOfASlotMapDoNotStayOnAServerWithoutOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := serve(t, &fake{
+			info: func(int) string { return "-NOPERM no INFO\r\n" },
+			handle: func(_ int, _ net.Conn, args []string) string {
+				if args[0] == "CLUSTER" {
+					return "-ERR This instance has cluster support disabled\r\n"
+				}
+				return fmt.Sprintf("*%d\r\n", pool.MaxArray+1)
+			},
+		}).rig(t)
+		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrOversized)
+	})
 }

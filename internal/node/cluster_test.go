@@ -17,6 +17,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/port"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -174,4 +175,34 @@ func TestAMemberThatHasLeftGrantsNothingOnItsOpenConnection(t *testing.T) {
 	_, err = l.Acquire(t.Context(), "a", redlock.WithOutageTolerance(time.Minute))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, do(t, stays, "EXISTS", "a"))
+}
+
+// changes receives the kinds of the changes of a Locker's nodes.
+type changes chan pool.ChangeKind
+
+func (c changes) Observe(_ context.Context, e redlock.Event) {
+	if changed, ok := e.(redlock.NodeChanged); ok {
+		c <- changed.Kind
+	}
+}
+
+func TestAClusterFailsWithAMasterAndIsBackWhenThatHasNoSlots(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(2, 0)
+	require.NoError(t, err)
+	stays, dies := c.Shards[0].Master, c.Shards[1].Master
+	seen := make(changes, 100)
+	l := locker(t, stays.Addr(), redlock.WithObserver(seen))
+	requireLocksOn(t, l, c)
+	id := do(t, dies, "CLUSTER", "MYID")
+
+	require.NoError(t, dies.Kill())
+	require.Eventually(t, func() bool { return len(seen) >= 2 }, time.Minute, time.Millisecond)
+	do(t, stays, "CLUSTER", "FORGET", id)
+	do(t, stays, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+	_, err = l.Acquire(t.Context(), onEachShard[1], redlock.WithOutageTolerance(time.Minute))
+	require.NoError(t, err)
+
+	require.Eventually(t, func() bool { return len(seen) >= 3 }, time.Minute, time.Millisecond)
+	require.Equal(t, []pool.ChangeKind{pool.Connected, pool.Failed, pool.Connected}, []pool.ChangeKind{<-seen, <-seen, <-seen})
 }

@@ -256,3 +256,27 @@ func waitersOf(t *testing.T, c *redlocktest.Cluster, key string) []string {
 	require.NoError(t, err)
 	return waiters
 }
+
+func TestAPermitIsPassedOnIfItsCallerGivesUpDuringTheAttempt(t *testing.T) {
+	const roundTrip = 20 * time.Millisecond
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		holder, first, second := harness.NewLocker(t, c), harness.NewLocker(t, c), harness.NewLocker(t, c)
+		c.Node(0).SetReplyDelay(roundTrip)
+		permit, err := semaphore.Acquire(t.Context(), holder, harness.Job, 1)
+		require.NoError(t, err)
+		impatient, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		var callers sync.WaitGroup
+		callers.Go(func() {
+			assert.ErrorIs(t, semaphore.Do(impatient, first, harness.Job, 1, working(0)), context.Canceled)
+		})
+		time.Sleep(time.Second)
+		callers.Go(func() { assert.NoError(t, semaphore.Do(t.Context(), second, harness.Job, 1, working(0))) })
+		time.Sleep(time.Second)
+
+		time.AfterFunc(roundTrip*3/2, giveUp) // The offer has arrived, and the reply to its attempt has not.
+		require.NoError(t, permit.Release(t.Context()))
+		require.Less(t, harness.Took(callers.Wait), 6*roundTrip)
+	})
+}

@@ -58,6 +58,11 @@ func (j *job) suspendIfDue() {
 func (j *job) suspend() {
 	hadTerminal := j.tty.isWith(j.leader)
 	j.stopJob()
+	// The shell takes a script for stopped before we are, so fg may have come meanwhile.
+	if slices.ContainsFunc(j.family.members(), func(p process) bool { return p.id == j.leader && p.runs() }) {
+		j.send(syscall.SIGCONT)
+		return
+	}
 	j.Signals.stopRestOfGroup()
 	j.forgetSignals()
 	j.tellMonitor(true)
@@ -78,7 +83,7 @@ func (j *job) suspend() {
 
 // stopJob stops the members that still run, except for those that see to a suspension themselves.
 func (j *job) stopJob() {
-	spared := make(map[int]bool)
+	spared := map[int]bool{j.leader: true} // It has stopped already.
 	for _, p := range j.family.members() {
 		switch {
 		case p.isHelper(): // An inner run stops once its command has, and its monitor must go on.
