@@ -441,10 +441,10 @@ func TestWhoWantsSeveralNamesDoesNotQueueForAStrayKey(t *testing.T) {
 		stray := l.QueueNode("a")
 		c.Node(stray).Set("a", "0123456789012345678901.dead", 30*time.Minute)
 		for i := range 3 {
-			if i != stray {
-				c.Node(i).SetReplyDelay(time.Duration(i+1) * roundTrip)
-			}
+			c.Node(i).SetReplyDelay(time.Duration(i+1) * roundTrip)
 		}
+		// This node replies first. Without any delay, a waiter that it wakes could overtake the release at the others.
+		c.Node(stray).SetReplyDelay(roundTrip / 2)
 		got := make(chan grant, 1)
 		go func() {
 			k, err := l.AcquireAll(t.Context(), []string{"a", job})
