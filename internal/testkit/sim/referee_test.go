@@ -300,7 +300,11 @@ func (c *contest) judgeCost(healthy func()) {
 	totals := func() (scripts, calls int) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.scripts, c.counts["acquired"] + c.counts["gave up"]
+		calls = c.counts["acquired"] + c.counts["gave up"]
+		if c.violation != "" { // It has cut the time short, so most scripts are those of calls that have not ended.
+			calls += c.callers()
+		}
+		return c.scripts, calls
 	}
 	began := time.Now()
 	scriptsBefore, callsBefore := totals()
