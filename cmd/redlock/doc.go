@@ -43,8 +43,9 @@
 //
 // On a terminal, the program stays in the process group of redlock, as it does under flock. So it has
 // the terminal whenever redlock has it, and shares it with the rest of a pipeline. A signal to the whole
-// group, such as Ctrl-C, reaches it once. If Ctrl-C leads to status 130, redlock releases the lock and
-// then ends by SIGINT itself, so that a shell script around it stops.
+// group, such as Ctrl-C, reaches it once. It may come twice if redlock is still busy with starting the
+// program, or with the same signal. If Ctrl-C leads to status 130, redlock releases the lock and then ends
+// by SIGINT itself, so that a shell script around it stops.
 //
 // The terminal stops redlock only after the program has stopped, as by Ctrl-Z, and redlock first stops
 // its other descendants. Nobody renews the lock then. A job that is suspended until only --grace is

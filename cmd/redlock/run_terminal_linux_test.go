@@ -54,7 +54,7 @@ func TestTheCommandHasTheTerminalFromItsStart(t *testing.T) {
 
 func TestOnATerminalEachSignalReachesTheCommandOnce(t *testing.T) {
 	t.Parallel()
-	const job = ` sh -c 'trap "echo told" INT; echo ready; while :; do sleep 0.1; done'`
+	const job = ` sh -c 'trap "echo told" INT; trap "echo caught up" USR1; echo ready; while :; do sleep 0.1; done'`
 	for name, test := range map[string]struct {
 		run   string
 		typed bool
@@ -69,6 +69,12 @@ func TestOnATerminalEachSignalReachesTheCommandOnce(t *testing.T) {
 			cluster := redlocktest.Start(t, 1)
 			screen, p := onTerminal(t, cluster, `"$R" run `+test.run+job)
 			screen.await("ready", 1)
+			// The job hears Ctrl-C before redlock does, so only a signal that redlock passes on shows how far it is.
+			catchUp := func(times int) {
+				p.signal(syscall.SIGUSR1)
+				screen.await("caught up", times)
+			}
+			catchUp(1)
 			for i := 1; i <= 3; i++ {
 				if test.typed && i < 3 { // The last one must not be taken for a copy of those before.
 					screen.send(ctrlC)
@@ -76,8 +82,8 @@ func TestOnATerminalEachSignalReachesTheCommandOnce(t *testing.T) {
 					p.signal(syscall.SIGINT)
 				}
 				screen.await("told", i)
+				catchUp(i + 1)
 			}
-			time.Sleep(300 * time.Millisecond) // for more of them, which would be wrong
 			assert.Equal(t, 3, strings.Count(screen.shown.String(), "told"), screen.shown.String())
 			p.signal(syscall.SIGTERM)
 			assert.Equal(t, 128+15, p.status())
