@@ -523,6 +523,35 @@ func TestAQuietPoolPausesOnlyIfItsServerHasOutlivedTheStartOfTheNext(t *testing.
 	}
 }
 
+func TestAServerThatHasRepliedBesideItsSuccessorCausesAPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var vanished atomic.Bool
+		f := serve(t, &fake{
+			info: func(int) string {
+				if vanished.Load() {
+					return info("two", 5)
+				}
+				return info("one", 1_000_000)
+			},
+			handle: func(n int, _ net.Conn, _ []string) string {
+				if n == 1 && vanished.Load() {
+					return ""
+				}
+				return ":0\r\n"
+			},
+		})
+		r := f.rig(t, withRestartGuard(2*time.Second))
+		for range 8 {
+			time.Sleep(time.Second)
+			r.mustCall(t, acquire("key", "token"))
+		}
+		vanished.Store(true)
+		r.mustCall(t, renew())
+		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
+	})
+}
+
 // A patientBox waits for a slow proof, and notes for each timeout whether its call had been sent.
 type patientBox struct {
 	*box

@@ -432,6 +432,20 @@ func TestAReplicaWithALongerPauseDoesNotRepeatTheJob(t *testing.T) {
 	}
 }
 
+func TestACallerWhoMeetsAHolderDuringAPauseLearnsWhoItIs(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := restarted(t, 1)
+		acquired(t, newLocker(t, c), job, redlock.WithOwner("web1"), redlock.WithTTL(time.Minute))
+
+		_, err := restartGuarded(t, c).Acquire(t.Context(), job, redlock.WithMaxWait(0), redlock.WithMinHold(guardedTTL), redlock.WithWaitForGuard(true))
+		requireOutcome(t, err, redlock.ErrTaken)
+		refusal := requireQuorumError(t, err)
+		assert.Equal(t, []string{job}, refusal.Held)
+		assert.Equal(t, "web1", refusal.Owner)
+		assert.InDelta(t, time.Minute, refusal.TTL, float64(time.Second))
+	})
+}
+
 func TestAReplicaThatMayHaveMissedARunDuringAPauseGivesUp(t *testing.T) {
 	for way, schedule := range scheduled {
 		t.Run(way, func(t *testing.T) {

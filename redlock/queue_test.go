@@ -252,6 +252,27 @@ func TestAWaiterBearsWithANodeThatDisagrees(t *testing.T) {
 	}
 }
 
+// The key is free there, but a turn would only lead to the same refusal.
+func TestAQueueNodeThatMayNotVoteCallsNobodyWhileTheLockIsHeld(t *testing.T) {
+	for range 12 { // the queue is at any of the nodes
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			waiter := newLocker(t, c, redlock.WithRestartGuard(time.Minute))
+			k := held(t, c)
+			require.NoError(t, c.Node(0).RestartEmpty())
+			time.Sleep(time.Second)
+			distant(c)
+			got := wait(t.Context(), waiter)
+			for range 100 {
+				time.Sleep(time.Millisecond / 2)
+				called, _, _ := c.Node(0).Get("redlock:called:" + job)
+				require.Empty(t, called)
+			}
+			release(t, requireGrant(t, got, release(t, k), soon+redlock.DefaultMaxRetryDelay))
+		})
+	}
+}
+
 // Otherwise the node would call the waiter again and again.
 func TestAWaiterBearsWithAQueueNodeThatHasLostTheKey(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {

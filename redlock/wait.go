@@ -97,7 +97,7 @@ func (w *wait) attemptUntilDone(ctx context.Context) (won *Lock, _ *miss) {
 		ctx, cancel = context.WithTimeout(ctx, w.config.MaxWait)
 		defer cancel()
 	}
-	w.next.single = false
+	w.next = attemptTerms{}
 	w.last = nil
 	w.alone = localQueue{}
 	w.local = &w.alone
@@ -169,8 +169,7 @@ func (l *Locker) whenAdmitted(ctx context.Context, try func(context.Context) (*L
 
 // tryOnce makes a single attempt.
 func (w *wait) tryOnce(ctx context.Context) (*Lock, *miss) {
-	w.next.single = true
-	w.next.patience = 0
+	w.next = attemptTerms{single: true}
 	w.strategy.begin(ctx)
 	if w.isOver(ctx) {
 		return nil, w.interrupted(ctx, nil)

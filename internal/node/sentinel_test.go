@@ -19,7 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/memconn"
 	"github.com/redquorum/go-redlock/internal/testkit/canned"
+	"github.com/redquorum/go-redlock/internal/testkit/certs"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -200,6 +202,33 @@ func TestSentinelsAndMasterChooseTLSSeparately(t *testing.T) {
 		m, _, sentinels := pool.Config{Address: addr, TLS: new(tls.Config)}.SplitSentinels()
 		require.Equal(t, want, [2]bool{m.TLS != nil, sentinels[0].TLS != nil}, addr)
 	}
+}
+
+// Only a Sentinel that the URL does not list may show a certificate for another of its names.
+func TestAListedSentinelNeedsACertificateForItsOwnName(t *testing.T) {
+	t.Parallel()
+	authority, err := certs.New("a.example")
+	require.NoError(t, err)
+	certificate, err := tls.X509KeyPair(authority.Files[certs.CertFile], authority.Files[certs.KeyFile])
+	require.NoError(t, err)
+	dial := func(_ context.Context, _, addr string) (net.Conn, error) {
+		if addr == "a.example:1" {
+			return nil, io.ErrClosedPipe
+		}
+		ours, theirs := memconn.Pipe(memconn.Addr(addr), memconn.Addr("client"))
+		go func() {
+			_ = tls.Server(ours, &tls.Config{Certificates: []tls.Certificate{certificate}}).Handshake() // The client judges it.
+			_ = ours.Close()
+		}()
+		return theirs, nil
+	}
+	config := pool.Config{Address: "rediss+sentinel://a.example:1,b.example:1/m", TLS: authority.Client, Dial: dial, Timeout: time.Minute, Clock: clock.System(), Logger: slog.Default()}
+	n, err := New(config, new(Claims))
+	require.NoError(t, err)
+	defer n.Close()
+
+	_, err = n.(*group).poll(t.Context())
+	require.ErrorContains(t, err, "not b.example")
 }
 
 func FuzzSentinelReplies(f *testing.F) {

@@ -8,12 +8,14 @@ import (
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/memconn"
 )
 
 // Dial returns a connection in memory. Its server sends what reply returns for each command, which may be
 // nothing, several replies or nonsense, and ends when the connection is closed.
 func Dial(reply func(command []string) string) net.Conn {
-	client, server := net.Pipe()
+	server, client := memconn.Pipe(memconn.Addr("canned"), memconn.Addr("client"))
 	go func() {
 		for conn := redis.NewConn(server, 0, 0); ; {
 			command, err := redis.Strings(conn.Receive())
