@@ -70,8 +70,10 @@ type Config struct {
 	MaxLifetime time.Duration
 
 	// Timeout is how long the node may take to reply to a command, from the start of its call. The time starts again
-	// for a call that is sent again. A call waits that long for a connection, too, and up to three timeouts
-	// longer if earlier connections were slow to open. After four timeouts another attempt to connect
+	// for a call that is sent again.
+	//
+	// Calls that wait for a connection fail together, when the first of them times out. Under the failover
+	// guard they wait longer if connections are slow to open. After four timeouts another attempt to connect
 	// begins, but up to eight of them go on for 15 seconds, and the first that succeeds counts. So calls
 	// of the functions above may overlap.
 	Timeout time.Duration

@@ -2,13 +2,13 @@
 //
 //   - [Stat] and [State] describe a node, as Locker.Nodes returns it. [Change] is a change of its health.
 //   - [ErrTimeout], [ErrOverloaded], [ErrRestarted] and [PausedError] are causes within an error of the
-//     Locker, for errors.Is and errors.As. [Permanent] says whether a cause will pass by itself.
+//     Locker, for errors.Is and errors.As. [Permanent] reports whether trying again is pointless.
 //   - [DialFunc] and [CredentialsFunc] are the types of options, and [Config] describes a node for
 //     redlock.NewWithNodes.
 //   - [ParseAddress] and [SplitAddresses] read addresses.
 //
 // [Pool] and its calls are exported for package redlock. Like every exported name, they stay compatible
-// from one release to the next. The manual's page on [design] says how they work.
+// from one release to the next. The manual's page on [design] says how connections work.
 //
 // # Failing nodes
 //

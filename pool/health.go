@@ -97,9 +97,11 @@ func (p *Pool) report() {
 	}
 }
 
-// suspectLocked makes the node suspect, and fails the calls that may not wait any longer.
+// suspectLocked makes the node suspect. It fails the unsent calls whatever their deadlines, except those that
+// may wait for the failover guard.
 func (p *Pool) suspectLocked(cause error) (never deliveries) {
 	p.setHealthLocked(cause)
-	never.add(Result{Err: cause}, p.takeTimedOutLocked(&never, math.MaxInt64, func(*Call) error { return cause })...)
+	unsent := p.takeUnsentLocked(&never, math.MaxInt64, func(*Call) error { return cause })
+	never.add(Result{Err: cause}, unsent...)
 	return never
 }

@@ -112,9 +112,10 @@ func (p *Pool) isAwaited(c *Call) bool {
 	return canWait && p.config.FailoverGuard > 0 && p.config.Clock.Elapsed() < to.WaitsUntil() && c.To.Wanted()
 }
 
-// takeTimedOutLocked removes and returns the unsent calls that are due by a time and may not wait.
-// The receivers of the others are told once of the delay, and those calls are due again later.
-func (p *Pool) takeTimedOutLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
+// takeUnsentLocked removes and returns the unsent calls that are due by a time and may not wait. That time can
+// be in the future, so not all of them need have timed out. The receivers of the others are told once of the
+// delay, and those calls are due again later.
+func (p *Pool) takeUnsentLocked(results *deliveries, due time.Duration, cause func(*Call) error) []Call {
 	return p.waiting.takeIf(func(c *Call) bool {
 		if c.deadline > due {
 			return false
@@ -212,7 +213,7 @@ func (p *Pool) nextDueLocked() (next time.Duration) {
 // overdueLocked handles the calls whose timeout is over.
 func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 	l := p.link
-	due := p.takeTimedOutLocked(&results, now, p.heldBackLocked)
+	due := p.takeUnsentLocked(&results, now, p.heldBackLocked)
 	cause := ErrOverloaded
 	if len(due) > 0 {
 		cause = p.heldBackLocked(&due[0])

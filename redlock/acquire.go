@@ -35,7 +35,7 @@ func (l *Locker) Acquire(ctx context.Context, name string, opts ...LockOption) (
 	return l.lock(ctx, []string{name}, &l.config.Lock, opts, true)
 }
 
-// TryAcquire makes exactly one attempt. It returns ErrTaken when others hold the lock and ErrNoQuorum when too few nodes
+// TryAcquire makes one attempt. It returns ErrTaken when others hold the lock and ErrNoQuorum when too few nodes
 // replied. If others have waited for the lock within the last second, it first lets them pass, for a few round trips. As
 // with Acquire, the lock ends before its TTL is over unless you renew it.
 //

@@ -20,9 +20,10 @@ type attemptTerms struct {
 	patience time.Duration // for how long the attempt may wait for the failover guard
 }
 
-// attempt tries once to get the lock. If it fails because connections were stale, it does not count,
-// and is made again on the new ones. A pool repeats other commands itself, but an acquisition needs a
-// new token: the lost command may still be executed, and is cleaned up like any other in doubt.
+// attempt tries once to get the lock. If it fails because connections were stale, it is made again on
+// the new ones: the caller counts one attempt, but the observer sees both. A pool repeats other commands
+// itself, but an acquisition needs a new token: the lost command may still be executed, and is cleaned up
+// like any other in doubt.
 func (l *Locker) attempt(ctx context.Context, t *target, terms attemptTerms) (*Lock, *miss) {
 	k, m := l.attemptWithToken(ctx, t, terms)
 	if m != nil && k != nil && k.attempt.lostToStaleConnections() && ctx.Err() == nil && !l.isClosed() {

@@ -34,7 +34,8 @@ type Attempted struct {
 }
 
 // AcquireDone is the end of a call that acquires or resumes a lock, with or without success. There is none for a call
-// that is refused at once: its context had ended, the Locker was closed, or an option makes no sense.
+// that is refused at once: its context had ended, the Locker was closed, or an option makes no sense. A call for a
+// permit has one for each permit that it has tried.
 type AcquireDone struct {
 	Names        []string      // of the lock, sorted
 	Waited       time.Duration // how long the call took
