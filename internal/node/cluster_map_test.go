@@ -22,7 +22,7 @@ import (
 type fakeCluster struct {
 	*direct
 	mapsAsked atomic.Int32 // on the connection for calls
-	busyOnce  atomic.Bool  // it refuses the next request for the map
+	busy      atomic.Bool  // it refuses to show the map there
 }
 
 func newFakeCluster(t *testing.T, guard time.Duration) *fakeCluster {
@@ -53,9 +53,9 @@ func (f *fakeCluster) reply(command []string, onFirstConnection bool) string {
 		}
 		if onFirstConnection {
 			f.mapsAsked.Add(1)
-		}
-		if f.busyOnce.Swap(false) {
-			return "-BUSY Redis is busy running a script\r\n"
+			if f.busy.Load() {
+				return "-BUSY Redis is busy running a script\r\n"
+			}
 		}
 		member := func(host string) string {
 			return canned.Array(canned.Text(host), ":1\r\n", canned.Text(strings.Repeat(host, 40)))
@@ -78,9 +78,10 @@ func TestAMemberThatCouldNotShowItsMapIsAskedBeforeTheNextCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t, 0)
 		time.Sleep(showEvery)
-		f.busyOnce.Store(true)
+		f.busy.Store(true)
 		require.Positive(t, f.mapsAskedByACall())
-		require.Positive(t, f.mapsAskedByACall())
+		f.busy.Store(false)
+		require.EqualValues(t, 1, f.mapsAskedByACall())
 		require.Zero(t, f.mapsAskedByACall(), "it has shown its map by now")
 	})
 }
