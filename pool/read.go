@@ -97,13 +97,14 @@ func (p *Pool) timeReplyLocked(l *link, c *Call) {
 		return
 	}
 	waitedForLink := c.Began < max(l.since, l.resumedAt, l.unblockedAt)
-	if waitedForLink || c.resent {
+	behindLateReplies := c.sentAt < l.caughtUpAt
+	if waitedForLink || behindLateReplies || c.resent {
 		return // Its time is more than one round trip.
 	}
-	if p.roundTrip.countReply() {
+	if p.roundTrip.countReply() || w.shrunk { // Under congestion, the estimate decides which calls are sent.
 		now := p.config.Clock.Elapsed()
 		w.observe(now-c.sentAt, p.config.Timeout)
-		p.roundTrip.add(now - c.Began)
+		p.roundTrip.add(now - max(c.Began, l.caughtUpAt))
 	}
 }
 

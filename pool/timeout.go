@@ -51,8 +51,8 @@ func (p *Pool) setupTimeLocked(c *Call) (setup time.Duration) {
 // allowanceLocked returns how long an expired call must have been in flight for the node to be late.
 func (p *Pool) allowanceLocked(c *Call) time.Duration {
 	slack := p.window.slack(p.config.Timeout)
-	if c.acquires() {
-		// Under overload an acquisition spends up to half its time in the client. A node that needs
+	if c.acquires() && p.shedsLoadLocked() {
+		// An acquisition now spends up to half its time in the client. A node that needs
 		// more than the rest grants nothing in time, and must get less.
 		return p.config.Timeout - slack/2
 	}
@@ -253,7 +253,8 @@ func (p *Pool) overdueLocked(now time.Duration) (results deliveries) {
 func (p *Pool) lateReplyLocked(l *link) {
 	l.late--
 	if l.late == 0 {
-		p.window.shrunkAt = p.config.Clock.Elapsed() // the congestion has lasted until now
+		l.caughtUpAt = p.config.Clock.Elapsed()
+		p.window.shrunkAt = l.caughtUpAt // the congestion has lasted until now
 		p.setHealthLocked(nil)
 	}
 }
@@ -266,7 +267,7 @@ func (p *Pool) heldBackLocked(c *Call) error {
 	case permit == follow.Leaving:
 		return p.lag.explain(p.dialer.connectTimeout())
 	case permit != follow.Unproven && !p.link.blocked: // or its proof has only just come
-		return ErrOverloaded
+		return p.whyQueuedLocked(c)
 	case f.Failure() != nil && (refusal.IsReply(f.Failure()) || p.lag.excessive() == 0):
 		return unverified(f.Failure())
 	case p.elects(p.link):
@@ -275,4 +276,12 @@ func (p *Pool) heldBackLocked(c *Call) error {
 		return unverified(p.lag.explain(errLocateTimeout))
 	}
 	return unverified(p.lag.explain(p.dialer.connectTimeout()))
+}
+
+// whyQueuedLocked returns why a call has spent its time in the queue.
+func (p *Pool) whyQueuedLocked(c *Call) error {
+	if c.acquires() && c.Began < p.link.caughtUpAt {
+		return p.withEndpoint(p.link.endpoint, ErrTimeout) // It has waited for late replies.
+	}
+	return ErrOverloaded
 }

@@ -216,14 +216,24 @@ func (p *Pool) refusedLocked(c *Call) error {
 	if err := p.restart.refusal(p.config.Clock); err != nil {
 		return err
 	}
-	if c.acquires() && p.shedsLoadLocked() && c.deadline-p.config.Clock.Elapsed() < p.config.Timeout/2 {
-		return ErrOverloaded // the reply would be late
+	if c.acquires() && p.window.crowded && c.deadline-p.config.Clock.Elapsed() < p.timeNeededLocked() {
+		return p.whyQueuedLocked(c)
 	}
 	return nil
 }
 
-// shedsLoadLocked reports whether acquisitions with little time left make room for others. The few that
-// have queued up during a stall need not.
+// timeNeededLocked returns how much of its timeout an acquisition must have left to be sent from a crowded
+// queue. With less its reply would be late, and the cleanup would keep the next ones waiting.
+func (p *Pool) timeNeededLocked() time.Duration {
+	const margin = 8 // A new acquisition is sent however slow the node has been.
+	needed := min(p.roundTrip.smoothed, p.config.Timeout-p.config.Timeout/margin)
+	if p.shedsLoadLocked() {
+		return max(needed, p.config.Timeout/2)
+	}
+	return needed
+}
+
+// shedsLoadLocked reports whether more acquisitions are waiting than a short stall would leave behind.
 func (p *Pool) shedsLoadLocked() bool { return p.window.crowded && p.waiting.len() >= slowWindow }
 
 // encode returns the command for a call. The arguments are valid until the next call of encode.

@@ -1,6 +1,8 @@
 package redlock_test
 
 import (
+	"errors"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -113,23 +116,85 @@ func TestADueRenewalIsSentAfterTheMachineSlept(t *testing.T) {
 
 func TestATryHasItsWholeTimeoutWhileTheOnlyNodeStalls(t *testing.T) {
 	for _, guard := range []time.Duration{0, redlock.DefaultTTL} {
-		synctest.Test(t, func(t *testing.T) {
-			const stall = 1200 * time.Millisecond
-			c := newCluster(t, 1)
-			l := coldLocker(t, c, redlock.WithFailoverGuard(guard))
-			_, err := l.Acquire(t.Context(), job)
-			require.NoError(t, err)
-			c.Node(0).Hang()
-			time.AfterFunc(stall, c.Node(0).Resume)
-			var tries sync.WaitGroup
-			for start := 10 * time.Millisecond; start < stall; start += 50 * time.Millisecond {
-				tries.Go(func() {
-					time.Sleep(start)
-					_, err := l.TryAcquire(t.Context(), start.String())
-					assert.Equal(t, start+redlock.DefaultNodeTimeout > stall, err == nil, "after %v: %v", start, err)
-				})
+		for _, stall := range []time.Duration{900 * time.Millisecond, 1200 * time.Millisecond} {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 1)
+				l := coldLocker(t, c, redlock.WithFailoverGuard(guard))
+				_, err := l.Acquire(t.Context(), job)
+				require.NoError(t, err)
+				c.Node(0).Hang()
+				time.AfterFunc(stall, c.Node(0).Resume)
+				var tries sync.WaitGroup
+				for start := 10 * time.Millisecond; start < stall; start += 50 * time.Millisecond {
+					tries.Go(func() {
+						time.Sleep(start)
+						_, err := l.TryAcquire(t.Context(), start.String())
+						assert.Equal(t, start+redlock.DefaultNodeTimeout > stall, err == nil, "after %v of %v: %v", start, stall, err)
+					})
+				}
+				tries.Wait()
+			})
+		}
+	}
+}
+
+// trySteadily tries a new name ten times a second, and returns the errors by the second in which their tries began.
+func trySteadily(t *testing.T, l *redlock.Locker, seconds int) [][10]error {
+	t.Helper()
+	results := make([][10]error, seconds)
+	var tries sync.WaitGroup
+	for i := range 10 * seconds {
+		tries.Go(func() {
+			k, err := l.TryAcquire(t.Context(), strconv.Itoa(i))
+			if results[i/10][i%10] = err; err == nil {
+				_ = k.Release(t.Context()) // It fails during a stall.
 			}
-			tries.Wait()
+		})
+		time.Sleep(100 * time.Millisecond)
+	}
+	tries.Wait()
+	time.Sleep(time.Minute) // for the cleanup
+	return results
+}
+
+// The tries that have waited for the node must not make it late again, and so start a new queue.
+func TestASlowNodeGrantsAgainAfterAStall(t *testing.T) {
+	for name, test := range map[string]struct {
+		before, after time.Duration // how long a reply takes
+		recovered     int           // the second from which all tries succeed
+	}{
+		"it is slow":           {300 * time.Millisecond, 300 * time.Millisecond, 7},
+		"it is very slow":      {450 * time.Millisecond, 450 * time.Millisecond, 7},
+		"it becomes slow":      {0, 400 * time.Millisecond, 7},
+		"it becomes very slow": {0, 450 * time.Millisecond, 45},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 1)
+				l, node := newLocker(t, c), c.Node(0)
+				node.SetReplyDelay(test.before)
+				time.AfterFunc(5050*time.Millisecond, func() {
+					node.Hang()
+					node.SetReplyDelay(test.after)
+					time.AfterFunc(700*time.Millisecond, node.Resume)
+				})
+				for second, errs := range trySteadily(t, l, test.recovered+3)[test.recovered:] {
+					require.NoError(t, errors.Join(errs[:]...), "in second %d", test.recovered+second)
+				}
+			})
 		})
 	}
+}
+
+func TestATryThatHasWaitedForLateRepliesFailsWithATimeout(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		c.Node(0).SetReplyDelay(redlock.DefaultNodeTimeout + 20*time.Millisecond)
+		for _, errs := range trySteadily(t, l, 5) {
+			for _, err := range errs {
+				require.ErrorIs(t, err, pool.ErrTimeout)
+			}
+		}
+	})
 }
