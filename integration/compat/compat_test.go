@@ -31,6 +31,7 @@ var versions = []version{
 	{commit: "2341c65da306b2240d9d0b98cf38fae5425f3d65", queues: true, sharing: true, jobs: true},
 	{commit: "338c76cc9000ccdc0abad5d6b185ff33a6b8957e", queues: true, sharing: true, jobs: true, moves: true},
 	{commit: "3daea266f5978e2c722b9b11570c5fa96e07e78b", queues: true, sharing: true, jobs: true, moves: true},
+	{commit: "d5578f833dd144b1234448342cd2cc8e94478766", queues: true, sharing: true, jobs: true, moves: true},
 }
 
 func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
