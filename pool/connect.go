@@ -132,7 +132,7 @@ func (p *Pool) connected(l *link, err error) bool {
 	replaced := !l.seamless && p.connects > 1 && (l.identity.Server == 0 || l.identity.Server != p.identity.Server)
 	p.identifyLocked(l)
 	p.warnOfEvictionLocked(l)
-	p.window.reconnected()
+	p.window.Reconnected()
 	p.followLocked(l)
 	p.resumeLocked()
 	p.mu.Unlock()

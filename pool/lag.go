@@ -48,11 +48,6 @@ func (s *schedulerLag) yieldToBatch() {
 	}
 }
 
-// subtractFrom returns how much of a round trip is the node's, rather than the reader's wait for a processor.
-func (s *schedulerLag) subtractFrom(took time.Duration) time.Duration {
-	return max(took-s.excessive(), 0)
-}
-
 // explain returns a timeout, or the lag if that is its likely cause.
 func (s *schedulerLag) explain(timeout error) error {
 	if lag := s.excessive(); lag > 0 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/pool"
 )
 
 // tape records what is written to a node, on one connection after the other.
@@ -34,7 +36,8 @@ func (c tape) Write(p []byte) (int, error) {
 }
 
 // Package lease relies on this order, also while connections break, the node loses
-// its scripts, and gets more calls than it can answer in time.
+// its scripts, and gets more calls than it can answer in time. Each call has a token of its own, so a
+// renewal may pass a release.
 func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -67,7 +70,7 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 				}))
 				b := &lateBox{box: newBox()}
 				const calls = 4000
-				acquires := make([]bool, calls+1)
+				acquires, renews := make([]bool, calls+1), make([]bool, calls+1)
 				for id := 1; id <= calls; id++ {
 					mu.Lock()
 					kind, pause := rng.IntN(4), rng.IntN(50) == 0
@@ -77,6 +80,7 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 					switch kind {
 					case 0:
 						call = scripts.Renew([]string{"key"}, token, ttl, scripts.Fencing{})
+						renews[id] = true
 					case 1:
 						call = scripts.Release([]string{"key"}, token, 0)
 					default:
@@ -90,7 +94,7 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 				time.Sleep(time.Minute)
 				require.NoError(t, r.Close())
 
-				newest, overtaken, sent := 0, 0, map[int]bool{}
+				newest, newestButRenewals, overtaken, sent := 0, 0, 0, map[int]bool{}
 				for _, tape := range tapes {
 					for commands := bufio.NewReader(tape); ; {
 						args, err := readCommand(commands)
@@ -107,18 +111,73 @@ func TestCallsGoOutInOrderButAcquisitionsCanBeOvertaken(t *testing.T) {
 						switch {
 						case again:
 							require.False(t, acquires[id], "acquisition %d was sent twice", id)
-						case id > newest:
-							newest = id
 						case acquires[id]:
-							overtaken++
+							if id < newest {
+								overtaken++
+							}
+						case renews[id]:
+							require.Greater(t, id, newest, "a renewal was overtaken")
 						default:
-							t.Fatalf("call %d is no acquisition, and was sent after %d", id, newest)
+							require.Greater(t, id, newestButRenewals, "a release was overtaken, and not by a renewal")
+						}
+						newest = max(newest, id)
+						if !renews[id] {
+							newestButRenewals = max(newestButRenewals, id)
 						}
 					}
 				}
 				assert.Positive(t, overtaken)
 				assert.Greater(t, len(tapes), 1)
 				t.Logf("%d calls sent on %d connections, %d overtaken", len(sent), len(tapes), overtaken)
+			})
+		})
+	}
+}
+
+func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
+	keys, fencing := []string{"key"}, scripts.Fencing{Least: 1, TTL: ttl}
+	var (
+		confirm   = pool.Call{Script: scripts.Confirm(keys, "token", fencing)}
+		check     = pool.Call{Script: scripts.Renew(keys, "token", 0, fencing)}
+		refill    = pool.Call{Script: scripts.Refill(keys, "token", ttl, fencing)}
+		resume    = pool.Call{Script: scripts.Resume(keys, "token", ttl, fencing)}
+		renewal   = pool.Call{Script: renew()}
+		end       = pool.Call{Script: release("key")}
+		endOnce   = pool.Call{Script: release("key"), Once: true}
+		readCheck = pool.Call{Script: scripts.RenewShare("key", "token", 0)}
+		readRenew = pool.Call{Script: scripts.RenewShare("key", "token", ttl)}
+	)
+	for name, test := range map[string]struct {
+		calls   []pool.Call // all with one token
+		passing int         // how many of them pass the releases of other locks
+	}{
+		"a writer":                      {[]pool.Call{confirm, check, refill, renewal, check, end}, 5},
+		"a reader":                      {[]pool.Call{readCheck, readRenew, end}, 2},
+		"a lock that is resumed":        {[]pool.Call{end, resume, renewal}, 0},
+		"a token that the next one has": {[]pool.Call{endOnce, renewal}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				r, b := newRoute(t, timeout/10), newBox()
+				const others = 300
+				for range others {
+					r.send(b, release("other"))
+				}
+				quiet()
+				require.Positive(t, r.Stat().Waiting, "the window is full")
+				var ids []int
+				for i, c := range test.calls {
+					c.To, c.Node, c.Began = b, -1-i, r.clock.Elapsed()
+					r.Start(c)
+					ids = append(ids, c.Node)
+				}
+				time.Sleep(timeout)
+				order := b.delivered()
+				require.Len(t, order, others+len(ids))
+				isOther := func(id int) bool { return id > 0 }
+				assert.ElementsMatch(t, ids[test.passing:], order[others+test.passing:], "the calls behind all other releases")
+				assert.Equal(t, ids, slices.DeleteFunc(slices.Clone(order), isOther))
 			})
 		})
 	}

@@ -81,11 +81,25 @@ func TestANewConnectionMayLeadToAMoreDistantServer(t *testing.T) {
 	})
 }
 
+func TestRenewalsNeitherWaitForTheWindowNorFillIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoute(t, timeout*7/10)
+		const renewals = 1000
+		for range renewals {
+			r.send(newBox(), renew())
+		}
+		quiet()
+		assert.Equal(t, renewals, r.Stat().InFlight)
+		assert.Equal(t, 50, r.offer(50, 0))
+	})
+}
+
 func TestTheSchedulersLagIsNotTakenForCongestion(t *testing.T) {
 	t.Parallel()
-	const took = 900 * time.Millisecond // of a node timeout of a second
-	assert.Negative(t, pool.WindowGrowth(took, 0))
-	assert.Positive(t, pool.WindowGrowth(took, took*9/10))
+	const took = 2 * time.Second
+	assert.True(t, pool.IsLateForTheWindow(took, 0))
+	assert.False(t, pool.IsLateForTheWindow(took, took*9/10))
 }
 
 func TestTenSecondsAfterAStallAPoolDoesAsWellAsANewOne(t *testing.T) {

@@ -47,6 +47,15 @@ func (c *Call) MeetsPause() bool { return c.SetsKeys() || c.resumes }
 // renews reports whether the call is a renewal or a check.
 func (c *Call) renews() bool { return c.Script == renew || c.Script == reshare }
 
+// IsUpkeep reports whether a call is one that a lock sends between its acquisition and its release:
+// a confirmation, a renewal, a check or a refill.
+func IsUpkeep(c *Call) bool {
+	return c.Effect == Prolongs || c.Effect == Restores || c.renews() || c.Script == confirm
+}
+
+// IsResume reports whether a call comes from [Resume].
+func IsResume(c *Call) bool { return c.resumes }
+
 // Fencing is about the fencing counters of the keys. The zero value says that there are none.
 type Fencing struct {
 	// Least is the lowest number that the counters may take: positive and below
