@@ -26,6 +26,7 @@ var studies = []struct {
 	{"contention-1", "many clients, one lock, one node", contestsOnOne},
 	{"contention-5", "many clients, one lock, five nodes", contestsOnFive},
 	{"tries", "simultaneous tries of a free lock", simultaneousTries},
+	{"stalls", "tries while a node stalls", stalls},
 	{"durable", "nodes that sync every write, and etcd", durable},
 	{"holder-cost", "what a process that holds a lock costs the servers", holdingCosts},
 	{"fleet", "what many guarded processes cost the servers", fleetCosts},
