@@ -591,3 +591,28 @@ func TestACallThatHasWaitedForItsProofIsTimedOutAgainInFlight(t *testing.T) {
 		time.Sleep(time.Second) // for the last connection
 	})
 }
+
+func TestAnAcquisitionThatIsFavouredUnderOverloadNeedsItsOwnProof(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := guardable(t, nil)
+		f.handle = func(int, net.Conn, []string) string {
+			time.Sleep(timeout / 5)
+			return "*2\r\n:0\r\n" + bulk("replid")
+		}
+		r, b := f.rig(t, withFailoverGuard), newBox()
+		proofEnds := r.clock.Elapsed() + follow.ProofLasts
+		for range 3 {
+			r.mustCall(t, renew())
+		}
+		f.refuse.Store(true)
+		time.Sleep(proofEnds + timeout/2 - r.clock.Elapsed())
+		const tooOld, unproven = 1, 2
+		now := r.clock.Elapsed()
+		require.NoError(t, r.Enqueue(pool.Call{Script: acquire("a", "token"), To: b, Node: tooOld, Began: now - timeout*9/10}))
+		require.NoError(t, r.Enqueue(pool.Call{Script: acquire("b", "token"), To: b, Node: unproven, Began: now}))
+		r.Flush()
+		require.ErrorIs(t, b.await(t, tooOld).Err, pool.ErrOverloaded)
+		assert.Equal(t, pool.Never, b.await(t, unproven).Sent)
+	})
+}

@@ -143,7 +143,6 @@ func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
 		resume    = pool.Call{Script: scripts.Resume(keys, "token", ttl, fencing)}
 		renewal   = pool.Call{Script: renew()}
 		end       = pool.Call{Script: release("key")}
-		endOnce   = pool.Call{Script: release("key"), Once: true}
 		readCheck = pool.Call{Script: scripts.RenewShare("key", "token", 0)}
 		readRenew = pool.Call{Script: scripts.RenewShare("key", "token", ttl)}
 	)
@@ -151,10 +150,10 @@ func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
 		calls   []pool.Call // all with one token
 		passing int         // how many of them pass the releases of other locks
 	}{
-		"a writer":                      {[]pool.Call{confirm, check, refill, renewal, check, end}, 5},
-		"a reader":                      {[]pool.Call{readCheck, readRenew, end}, 2},
-		"a lock that is resumed":        {[]pool.Call{end, resume, renewal}, 0},
-		"a token that the next one has": {[]pool.Call{endOnce, renewal}, 0},
+		"a writer":                    {[]pool.Call{confirm, check, refill, renewal, check, end}, 5},
+		"a reader":                    {[]pool.Call{readCheck, readRenew, end}, 2},
+		"a lock that is resumed":      {[]pool.Call{end, resume, renewal, end}, 3},
+		"the next lock has its token": {[]pool.Call{end, renewal}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -162,16 +161,19 @@ func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
 				r, b := newRoute(t, timeout/10), newBox()
 				const others = 300
 				for range others {
-					r.send(b, release("other"))
+					r.send(b, scripts.Release(keys, "other", 0))
 				}
 				quiet()
-				require.Positive(t, r.Stat().Waiting, "the window is full")
+				waiting := r.Stat().Waiting
+				require.Positive(t, waiting, "the window is full")
 				var ids []int
 				for i, c := range test.calls {
 					c.To, c.Node, c.Began = b, -1-i, r.clock.Elapsed()
 					r.Start(c)
 					ids = append(ids, c.Node)
 				}
+				quiet()
+				assert.Equal(t, waiting+len(ids)-test.passing, r.Stat().Waiting)
 				time.Sleep(timeout)
 				order := b.delivered()
 				require.Len(t, order, others+len(ids))

@@ -95,6 +95,18 @@ func TestRenewalsNeitherWaitForTheWindowNorFillIt(t *testing.T) {
 	})
 }
 
+// Otherwise nothing would show when the route has become shorter again.
+func TestANewAcquisitionIsSentHoweverSlowTheNodeHasBeen(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, b := newRoute(t, timeout*99/100), newBox()
+		r.mustCall(t, renew())
+		r.setRoundTrip(timeout / 10)
+		r.Start(pool.Call{Script: acquire("key", "token"), To: b, Began: r.clock.Elapsed() - timeout/50})
+		require.NoError(t, b.await(t, 0).Err)
+	})
+}
+
 func TestTheSchedulersLagIsNotTakenForCongestion(t *testing.T) {
 	t.Parallel()
 	const took = 2 * time.Second

@@ -53,8 +53,17 @@ func IsUpkeep(c *Call) bool {
 	return c.Effect == Prolongs || c.Effect == Restores || c.renews() || c.Script == confirm
 }
 
-// IsResume reports whether a call comes from [Resume].
-func IsResume(c *Call) bool { return c.resumes }
+// A Holder is a token on a lock's first key. All commands of one lock have the same Holder.
+type Holder struct{ key, token string }
+
+// HolderOf returns for whom a call acts. The result means nothing for a call that is no command of a lock.
+func HolderOf(c *Call) Holder {
+	if c.Script == nil || len(c.Args) <= 1+c.keys {
+		return Holder{}
+	}
+	token, _ := c.Args[1+c.keys].(string)
+	return Holder{c.Key, token}
+}
 
 // Fencing is about the fencing counters of the keys. The zero value says that there are none.
 type Fencing struct {

@@ -5,21 +5,27 @@
 // The node's base is its shortest round trip. Its target is the base plus a quarter of the rest of
 // the node timeout: 200 ms for a base of 100 ms and a timeout of 500 ms.
 //
-// The window measures one round at a time. A round begins with a write, and ends with the reply to
-// its probe. That is the last call of this write, or of a later one that is the first to fill half
-// of the window. The probe is late if it takes the whole timeout. After each round, the first of
-// these rules that fits is applied:
+// A round begins with a write, and lasts until the reply to the last call of that write, the probe.
+// If the window is less than half full then, and a later write of the round fills more than half,
+// the last call of that write becomes the probe. A probe is late if it takes the whole timeout. A
+// round is slow if its probe is late, or if none of its replies meets the target.
 //
-//  1. Grow. The probe has met the target. The window grows, to twice what the round has used at most.
-//  2. Jitter. The probe is not late, and an earlier reply has met the target. So the node has no
-//     standing queue, and the window stays.
-//  3. Distance. The probe is not late, and the shortest round trips of three rounds in a row are
-//     alike. The route has become longer, so the base follows, and the cuts of those rounds are undone.
+// After each round, the first of these rules that fits is applied:
+//
+//  1. Grow. The probe has met the target, so a window that is half full grows.
+//  2. Jitter. The round is not slow, so the node has no standing queue. The window stays.
+//  3. Distance. Three slow rounds in a row have about the same shortest round trip, or all rounds
+//     have been slow for five seconds, and no probe was late since the first of them. The route has
+//     become longer, so the base follows, and the cuts of the rounds that were alike are undone.
 //  4. Stall. The probe would have met the target but for one long silence, which says nothing about
-//     the node's capacity. The window stays, unless the probe is late and the node was already slow
-//     in the round before.
-//  5. Cut. The window shrinks to what the node has shown to answer within the target. The queue may
-//     be that of other clients, so 16 calls remain, unless replies come too late for their callers.
+//     the node's capacity. The window stays, unless this is the second late probe in a row.
+//  5. Cut. The window shrinks to the number of calls that the node can answer within the target, at
+//     the probe's pace. The queue may be that of other clients, so 16 calls remain, unless replies
+//     come too late for their callers.
+//
+// A small window has probably been cut for the queue of other clients, which can look like distance
+// or a stall. So three rounds show distance only if the window had more than 32 calls before them,
+// and a window of 16 calls or fewer excuses no stall after a slow round.
 //
 // Five seconds after its last cut, a window is at least as large as a new one.
 package window
@@ -34,7 +40,9 @@ import (
 type Kind uint8
 
 const (
-	// Upkeep keeps a lock held. It neither waits for the window nor takes room in it.
+	// Upkeep keeps a lock held. It neither waits for the window nor takes room in it. It has a limit of
+	// its own only while the node has a standing queue: what the node answers in two timeouts. Beyond
+	// that, renewals would queue at the node until all of them came too late.
 	Upkeep Kind = iota
 	// Ordinary calls, such as releases, have room beyond that of acquisitions.
 	Ordinary
@@ -44,10 +52,11 @@ const (
 
 // These are numbers of calls.
 const (
-	initial = 64
-	largest = 4096
-	share   = 16 // what cuts leave while replies come in time
-	few     = 4  // so few calls say little about the node's capacity, even if they are late
+	initial     = 64
+	largest     = 4096
+	small       = 16 // what cuts leave while replies come in time
+	leastUpkeep = 32 // of the limit for upkeep
+	few         = 4  // so few calls say little about the node's capacity, even if they are late
 )
 
 const (
@@ -57,7 +66,8 @@ const (
 	// distantRounds is how many alike rounds show a longer route.
 	distantRounds = 3
 	// memory is how long a cut lasts at most. Growth alone would not undo it, because that needs
-	// enough traffic to fill the window.
+	// enough traffic to fill the window. It is also how long a delay must last to count as distance,
+	// if nothing else shows that.
 	memory = 5 * time.Second
 )
 
@@ -73,28 +83,38 @@ type Window struct {
 
 // A connection is the state that a new connection does not inherit.
 type connection struct {
-	base     time.Duration // 0 until a reply has come within the timeout
-	expected time.Duration // the round trip that the next call should allow for; 0 if unknown
-	heardAt  time.Duration // when the latest reply came
-	late     bool          // the latest probe was late
-	inFlight int
-	used     int // the calls in flight that are not upkeep
-	round    round
-	streak   streak
+	base       time.Duration // 0 until a reply has come within the timeout
+	expected   time.Duration // the latest probe within the target; 0 if there was none
+	heardAt    time.Duration // when the latest reply came
+	late       bool          // the latest probe was late
+	inFlight   int
+	used       int // the calls in flight that are not upkeep
+	mostUpkeep int // 0: there is no limit
+	round      round
+	streak     streak
 }
 
 type round struct {
 	awaited  int           // replies until the round ends; 0 between two rounds
 	sentAt   time.Duration // when the probe was sent
+	inFlight int           // when the probe was sent
 	used     int           // of the window, when the probe was sent
+	peak     int           // the most that was used
 	first    bool          // the base was unknown when the round began
 	shortest time.Duration // of the round trips so far
 	silence  time.Duration // the longest time for which the next reply was overdue
 	expired  bool          // the reply to an acquisition came after its caller had given up
 }
 
-// A streak is a series of slow rounds whose shortest round trips are alike.
+// A streak is a series of slow rounds. It begins anew with each late probe.
 type streak struct {
+	began    time.Duration // when its first round ended; 0 if there is no streak
+	shortest time.Duration // of its round trips
+	plateau  plateau
+}
+
+// A plateau is the latest rounds of a streak, as far as their shortest round trips are alike.
+type plateau struct {
 	rounds     int
 	shortest   time.Duration // in its first round
 	size, calm int           // of the window, before that round
@@ -109,28 +129,33 @@ func New(timeout time.Duration) Window {
 // also forgets the base, because the address may lead to another place now.
 func (w *Window) Reconnected() { w.connection = connection{} }
 
-// Admits reports whether there is room for a call.
-func (w *Window) Admits(k Kind) bool {
-	switch k {
-	case Acquisition:
+// Admits reports whether there is room for a call. The node is behind if it owes replies that are late.
+func (w *Window) Admits(k Kind, behind bool) bool {
+	switch {
+	case k == Upkeep:
+		return w.mostUpkeep == 0 || w.inFlight-w.used < w.mostUpkeep
+	case k == Acquisition:
 		return w.used < w.size
-	case Ordinary:
-		// Each late acquisition of a small window can be followed by its release. Behind a large
-		// window, that would double the queue in front of the next renewal.
-		return w.used < w.size+3*min(w.size, initial)
+	case behind:
+		// The releases of a large window's late acquisitions would double the queue before the next renewal.
+		return w.used < 4*min(w.size, initial)
 	default:
-		return true
+		return w.used < 4*w.size
 	}
 }
 
-// Needed returns how much of its timeout an acquisition must have left to be answered in time. Soon
-// after a cut, that allows for a queue at the node that is twice as long as the target's.
+// Needed returns how much of its timeout an acquisition must have left to be answered in time. That
+// is the latest round trip within the target. Soon after a cut, it is [Window.Ample].
 func (w *Window) Needed() time.Duration {
 	if w.calm < calmRounds && w.base != 0 {
-		return 2*w.target() - w.base
+		return w.Ample()
 	}
 	return w.expected
 }
+
+// Ample returns how much of its timeout an acquisition should have left if there is a choice. That
+// allows for twice the target's queue at the node.
+func (w *Window) Ample() time.Duration { return 2*w.target() - w.base }
 
 // Late reports whether the latest probe has taken the whole timeout.
 func (w *Window) Late() bool { return w.late }
@@ -151,8 +176,9 @@ func (w *Window) Sent(now time.Duration, k Kind) {
 	}
 	fillsHalf := r.used <= w.size/2 && w.used > w.size/2
 	if begins || fillsHalf || r.sentAt == now {
-		r.awaited, r.sentAt, r.used = w.inFlight, now, w.used
+		r.awaited, r.inFlight, r.sentAt, r.used = w.inFlight, w.inFlight, now, w.used
 	}
+	r.peak = max(r.peak, w.used)
 }
 
 // A Reply describes the oldest call in flight, when its reply has come.
@@ -169,7 +195,7 @@ func (w *Window) Replied(now time.Duration, reply Reply) {
 		w.base = max(took, 1)
 	}
 	if r := &w.round; r.awaited > 0 {
-		arrived := max(now-reply.Lag, reply.SentAt)
+		arrived := now - reply.Lag
 		r.shortest = min(r.shortest, arrived-reply.SentAt)
 		r.silence = max(r.silence, arrived-max(w.heardAt, reply.SentAt+w.base))
 		r.expired = r.expired || reply.Expired && reply.Kind == Acquisition
@@ -189,66 +215,78 @@ func (w *Window) target() time.Duration { return w.base + (w.timeout-w.base)/4 }
 // judge applies the rules to a round whose probe has taken so long.
 func (w *Window) judge(now, took time.Duration) {
 	r, target := &w.round, w.target()
+	wasLate, wasSlow := w.late, w.streak.began != 0
 	w.late = took >= w.timeout
-	slow, wasSlow := w.late || r.shortest > target, w.streak.rounds > 0
+	slow := w.late || r.shortest > target
 	if slow {
-		w.extendStreak()
+		w.extendStreak(now)
 	} else {
 		w.streak = streak{}
 	}
 	stalled := r.silence >= w.timeout/4 && took-r.silence <= target
+	recurs := w.late && wasLate || w.size <= small && wasSlow
+	w.mostUpkeep = 0
 	switch {
 	case took <= target:
 		w.grow(took)
-	case !slow: // Jitter changes nothing.
-	case !w.late && w.streak.rounds >= distantRounds:
-		w.followDistance()
-	case stalled && (!w.late || !wasSlow): // Nor does a stall.
+	case !slow: // Jitter leaves the window as it is.
+	case w.streak.plateau.rounds >= distantRounds && w.streak.plateau.size > 2*small:
+		w.followDistance(r.shortest)
+	case now-w.streak.began >= memory:
+		w.followDistance(w.streak.shortest)
+	case stalled && !recurs: // A stall leaves the window as it is.
 	default:
 		w.cut(now, took)
 	}
 }
 
-// extendStreak adds the round to the streak, or begins a new streak with it.
-func (w *Window) extendStreak() {
-	const alike = 16 // Round trips are alike if they differ by a sixteenth at most.
-	shortest := w.round.shortest
-	if w.streak.rounds == 0 || (shortest-w.streak.shortest).Abs() > shortest/alike {
-		w.streak = streak{shortest: shortest, size: w.size, calm: w.calm}
+func (w *Window) extendStreak(now time.Duration) {
+	s, shortest := &w.streak, w.round.shortest
+	if s.began == 0 || w.late {
+		*s = streak{began: now, shortest: shortest}
 	}
-	w.streak.rounds++
+	s.shortest = min(s.shortest, shortest)
+	const alike = 16 // Round trips are alike if they differ by a sixteenth at most.
+	if (shortest - s.plateau.shortest).Abs() > shortest/alike {
+		s.plateau = plateau{shortest: shortest, size: w.size, calm: w.calm}
+	}
+	s.plateau.rounds++
 }
 
 func (w *Window) grow(took time.Duration) {
-	grown := w.size + max(1, w.size>>(calmRounds-w.calm))
-	w.size = max(w.size, min(grown, 2*w.round.used, largest))
+	if w.round.used > w.size/2 {
+		w.size = min(w.size+max(1, w.size>>(calmRounds-w.calm)), 2*w.round.peak, largest)
+	}
 	w.calm = min(w.calm+1, calmRounds)
-	// The queue at the node may double with the window. The first round is no measure, because a
-	// stall in it looks like the base.
+	// A stall in the first round looks like the base, so that round is no measure.
 	if !w.round.first {
-		w.expected = 2*took - w.base
+		w.expected = took
 	}
 }
 
-func (w *Window) followDistance() {
-	w.base, w.expected = w.round.shortest, w.round.shortest
-	w.size, w.calm = max(w.size, w.streak.size), max(w.calm, w.streak.calm)
-	w.streak = streak{}
+func (w *Window) followDistance(base time.Duration) {
+	before := w.streak.plateau
+	w.base, w.expected, w.streak = base, base, streak{}
+	w.size, w.calm = max(w.size, before.size), max(w.calm, before.calm)
 }
 
-// cut shrinks the window by a quarter at least, unless the round has used too little of it to be
-// the cause of the delay.
+// cut limits upkeep, and shrinks the window by a quarter at least, unless the round has used too
+// little of it to be the cause of the delay.
 func (w *Window) cut(now, took time.Duration) {
-	harmless, least := w.size/2, min(w.size, share)
+	r := &w.round
+	atPace := func(calls int, within time.Duration) int {
+		return int(float64(calls) * float64(within) / float64(took))
+	}
+	w.mostUpkeep = max(leastUpkeep, atPace(r.inFlight, 2*w.timeout))
+	harmless, least := w.size/2, min(w.size, small)
 	if w.late {
 		harmless = min(harmless, few)
 	}
-	if w.late || w.round.expired {
+	if w.late || r.expired {
 		least = 1
 	}
-	if w.round.used <= harmless {
-		return
+	if r.used > harmless {
+		w.size = max(least, min(w.size*3/4, atPace(r.used, w.target())))
+		w.calm, w.cutAt = 0, now
 	}
-	shown := int(float64(w.round.used) * float64(w.target()) / float64(took))
-	w.size, w.calm, w.cutAt = max(least, min(w.size*3/4, shown)), 0, now
 }

@@ -28,7 +28,8 @@ type round struct {
 // A node feeds a window as a pool does.
 type node struct {
 	window.Window
-	now time.Duration
+	now    time.Duration
+	behind bool
 }
 
 // newNode returns a node whose base is known.
@@ -41,7 +42,7 @@ func newNode() *node {
 func (n *node) play(r round) {
 	n.now += r.after
 	sentAt, calls := n.now, 0
-	for ; calls < r.calls || r.calls == 0 && n.Admits(window.Acquisition); calls++ {
+	for ; calls < r.calls || r.calls == 0 && n.Admits(window.Acquisition, false); calls++ {
 		n.Sent(sentAt, window.Acquisition)
 	}
 	for i := range calls {
@@ -52,7 +53,7 @@ func (n *node) play(r round) {
 
 // room returns how many calls of a kind the window admits now. It leaves the window as it is.
 func (n *node) room(k window.Kind) (calls int) {
-	for w := n.Window; w.Admits(k); calls++ {
+	for w := n.Window; w.Admits(k, n.behind); calls++ {
 		w.Sent(n.now, k)
 	}
 	return calls
@@ -94,25 +95,36 @@ func TestEachRule(t *testing.T) {
 		"distance: a quick round ends the series": {
 			[]round{distant, distant, quick, distant}, []int{48, 36, 37, 27},
 		},
+		"distance: a small window needs five seconds": {
+			append([]round{{first: 250 * ms, last: 400 * ms}}, slices.Repeat([]round{{first: 210 * ms, last: 210 * ms, after: 790 * ms}}, 6)...),
+			[]int{32, 24, 18, 16, 16, 32, 33},
+		},
+		"distance: so do rounds that differ": {
+			slices.Repeat([]round{{first: 300 * ms, last: 300 * ms, after: time.Second}, {first: 350 * ms, last: 350 * ms, after: time.Second}}, 3),
+			[]int{64, 64, 64, 64, 64, 128},
+		},
 		"distance: late rounds never become the base": {
 			slices.Repeat([]round{{first: 800 * ms, last: 800 * ms}}, 4), []int{64, 16, 4, 1},
 		},
 		"stall: the window stays, however often that happens": {
 			[]round{stalled, quick, stalled, quick}, []int{64, 128, 128, 256},
 		},
-		"stall: a busy node may be silent in every round that ends in time": {
-			[]round{{first: 450 * ms, last: 460 * ms}, {first: 300 * ms, last: 310 * ms}, {first: 400 * ms, last: 400 * ms}}, []int{64, 64, 64},
+		"stall: a busy node may be silent in every round": {
+			[]round{{first: 450 * ms, last: 460 * ms}, {first: 300 * ms, last: 310 * ms}, stalled}, []int{64, 64, 64},
+		},
+		"stall: a small window excuses none after a slow round": {
+			[]round{{first: 250 * ms, last: 800 * ms}, {first: 400 * ms, last: 400 * ms, expired: true}}, []int{16, 8},
 		},
 		"stall: a silence does not excuse the queue behind it": {
 			[]round{{first: 600 * ms, last: 800 * ms}}, []int{16},
 		},
-		"cut: to what was answered within the target, but to no less than a share": {
+		"cut: to what was answered within the target, but to no less than sixteen": {
 			[]round{queued, {first: 250 * ms, last: 450 * ms}, queued}, []int{32, 16, 16},
 		},
-		"cut: below the share if callers have given up": {
+		"cut: below sixteen if callers have given up": {
 			[]round{queued, {first: 250 * ms, last: 400 * ms}, {first: 210 * ms, last: 400 * ms, expired: true}}, []int{32, 16, 8},
 		},
-		"cut: below the share if the probe is late": {
+		"cut: below sixteen if the probe is late": {
 			[]round{swamped, {first: 300 * ms, last: 3200 * ms}}, []int{4, 1},
 		},
 		"cut: not for a queue that half of the window cannot have caused": {
@@ -151,6 +163,18 @@ func TestTheProbeIsTheCallThatFillsHalfOfTheWindow(t *testing.T) {
 	assert.True(t, n.Late())
 }
 
+func TestTheWindowGrowsByWhatWasUsedBehindTheProbeToo(t *testing.T) {
+	n := newNode()
+	const calls = 64
+	for i := range time.Duration(calls) {
+		n.Sent(n.now+i, window.Acquisition)
+	}
+	for i := range time.Duration(calls) {
+		n.Replied(n.now+base+i, window.Reply{Kind: window.Acquisition, SentAt: n.now + i})
+	}
+	assert.Equal(t, 2*calls, n.room(window.Acquisition))
+}
+
 func TestUpkeepTakesNoRoomAndOrdinaryCallsHaveMore(t *testing.T) {
 	n := newNode()
 	assert.Equal(t, 256, n.room(window.Ordinary))
@@ -159,7 +183,33 @@ func TestUpkeepTakesNoRoomAndOrdinaryCallsHaveMore(t *testing.T) {
 		n.Sent(n.now, window.Upkeep)
 	}
 	assert.Equal(t, 128, n.room(window.Acquisition))
-	assert.Equal(t, 128+192, n.room(window.Ordinary))
+	assert.Equal(t, 4*128, n.room(window.Ordinary))
+	n.behind = true
+	assert.Equal(t, 4*64, n.room(window.Ordinary))
+}
+
+func TestUpkeepHasALimitOnlyWhileTheNodeHasAStandingQueue(t *testing.T) {
+	const none = 10_000
+	for name, test := range map[string]struct {
+		rounds []round
+		want   int
+	}{
+		"a stall":                          {[]round{{first: 900 * ms, last: 900 * ms}}, none},
+		"what is answered in two timeouts": {[]round{{first: 210 * ms, last: 400 * ms}}, 160},
+		"a very slow node":                 {[]round{{first: base, last: time.Minute}}, 32},
+		"the queue has gone":               {[]round{{first: base, last: time.Minute}, {first: base, last: base}}, none},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, sent := newNode(), 0
+			for _, r := range test.rounds {
+				n.play(r)
+			}
+			for ; sent < none && n.Admits(window.Upkeep, true); sent++ {
+				n.Sent(n.now, window.Upkeep)
+			}
+			assert.Equal(t, test.want, sent)
+		})
+	}
 }
 
 func TestTheTimeThatAnAcquisitionNeeds(t *testing.T) {
@@ -168,7 +218,7 @@ func TestTheTimeThatAnAcquisitionNeeds(t *testing.T) {
 		want   time.Duration
 	}{
 		"the first round may have been a stall": {nil, 0},
-		"the base, and twice the latest queue":  {[]round{{first: base, last: 130 * ms}}, 160 * ms},
+		"the latest probe":                      {[]round{{first: base, last: 130 * ms}}, 130 * ms},
 		"a stall changes nothing":               {[]round{{first: base, last: base}, {first: timeout, last: timeout}}, base},
 		"twice the target's queue after a cut":  {[]round{{first: 210 * ms, last: 400 * ms}, {first: base, last: base}}, 300 * ms},
 		"the new base on a longer route":        {slices.Repeat([]round{{first: 450 * ms, last: 450 * ms}}, 3), 450 * ms},

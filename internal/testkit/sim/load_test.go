@@ -198,3 +198,37 @@ func TestOverloadDoesNotKeepLocksFromBeingGranted(t *testing.T) {
 		})
 	}
 }
+
+// Each process has only a few calls in flight, and sees the queue of all the others.
+func TestFortyProcessesShareAnOverloadedNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &workload{cluster: sim.NewCluster(1, 1), capacity: 125}
+		w.cluster.SetSteady()
+		for i := range 40 {
+			w.cluster.Node(0).SetDistance(i, time.Millisecond)
+			l, err := redlock.New(w.cluster.Addrs(), redlock.WithDialer(w.cluster.Dialer(i)))
+			require.NoError(t, err)
+			require.NoError(t, l.Do(t.Context(), "first", func(context.Context, *redlock.Lock) error { return nil }))
+			w.lockers = append(w.lockers, l)
+		}
+		w.cluster.Node(0).SetEffort(time.Second / time.Duration(2*w.capacity))
+		ctx, cancel := context.WithCancel(t.Context())
+		w.calls.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				time.Sleep(time.Second / time.Duration(3*w.capacity))
+				w.calls.Go(func() {
+					if k, err := w.lockers[i%len(w.lockers)].TryAcquire(ctx, fmt.Sprint("job", i)); err == nil {
+						w.won.Add(1)
+						_ = k.Release(ctx) // The cleanup repeats it.
+					}
+				})
+			}
+		})
+		w.rate(t, "at first", 5*time.Second)
+		rate := w.rate(t, "then", 25*time.Second)
+		cancel()
+		w.close(t)
+		assert.GreaterOrEqual(t, rate, w.capacity*7/10)
+	})
+}

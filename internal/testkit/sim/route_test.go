@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -98,6 +99,31 @@ func TestManyReleasesAtOnceCostNoHeldLock(t *testing.T) {
 			require.NoError(t, k.Err())
 		}
 		assert.Zero(t, l.CleanupsPending())
+	})
+}
+
+// One node is too slow for the renewals, and then recovers only in part. It must soon be able to stand in for another.
+func TestRenewalsDoNotPileUpAtASlowNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := distantLocker(t, 3, time.Millisecond)
+		var held []*redlock.Lock
+		for i := range 200 { // They need 65 renewals a second.
+			k, err := l.Acquire(t.Context(), fmt.Sprint("held", i), redlock.WithAutoRenew(true))
+			require.NoError(t, err)
+			held = append(held, k)
+			time.Sleep(15 * time.Millisecond)
+		}
+		nodes[2].SetEffort(time.Second / 20)
+		time.Sleep(40 * time.Second)
+		nodes[2].SetEffort(time.Second / 160)
+		time.Sleep(7 * time.Second)
+		assert.Equal(t, pool.Up, l.Nodes()[2].State)
+		nodes[0].Stop()
+		time.Sleep(redlock.DefaultTTL)
+		for _, k := range held {
+			require.NoError(t, k.Err())
+		}
 	})
 }
 
