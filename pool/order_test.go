@@ -150,9 +150,10 @@ func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
 		calls   []pool.Call // all with one token
 		passing int         // how many of them pass the releases of other locks
 	}{
-		"a writer":                    {[]pool.Call{confirm, check, refill, renewal, check, end}, 5},
+		"a writer":                    {[]pool.Call{confirm, check, refill, renewal, check, end}, 4},
 		"a reader":                    {[]pool.Call{readCheck, readRenew, end}, 2},
 		"a lock that is resumed":      {[]pool.Call{end, resume, renewal, end}, 3},
+		"one of its names is resumed": {[]pool.Call{{Script: scripts.Release([]string{"first", "key"}, "token", 0)}, resume}, 2},
 		"the next lock has its token": {[]pool.Call{end, renewal}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -47,22 +47,19 @@ func (c *Call) MeetsPause() bool { return c.SetsKeys() || c.resumes }
 // renews reports whether the call is a renewal or a check.
 func (c *Call) renews() bool { return c.Script == renew || c.Script == reshare }
 
-// IsUpkeep reports whether a call is one that a lock sends between its acquisition and its release:
-// a confirmation, a renewal, a check or a refill.
+// IsUpkeep reports whether a lock that has won its votes depends on the call: a confirmation, a
+// renewal or a refill. A check is none, because it keeps no lock.
 func IsUpkeep(c *Call) bool {
-	return c.Effect == Prolongs || c.Effect == Restores || c.renews() || c.Script == confirm
+	return c.Effect == Prolongs || c.Effect == Restores || c.Script == confirm
 }
 
-// A Holder is a token on a lock's first key. All commands of one lock have the same Holder.
-type Holder struct{ key, token string }
-
-// HolderOf returns for whom a call acts. The result means nothing for a call that is no command of a lock.
-func HolderOf(c *Call) Holder {
+// TokenOf returns the token of a lock's command. For other calls, the result means nothing.
+func TokenOf(c *Call) string {
 	if c.Script == nil || len(c.Args) <= 1+c.keys {
-		return Holder{}
+		return ""
 	}
 	token, _ := c.Args[1+c.keys].(string)
-	return Holder{c.Key, token}
+	return token
 }
 
 // Fencing is about the fencing counters of the keys. The zero value says that there are none.

@@ -15,13 +15,14 @@
 //  1. Grow. The probe has met the target, so a window that is half full grows.
 //  2. Jitter. The round is not slow, so the node has no standing queue. The window stays.
 //  3. Distance. Three slow rounds in a row have about the same shortest round trip, or all rounds
-//     have been slow for five seconds, and no probe was late since the first of them. The route has
-//     become longer, so the base follows, and the cuts of the rounds that were alike are undone.
+//     have been slow for five seconds. A late probe restarts both counts. The route has become
+//     longer, so the base follows, and the cuts of the rounds that were alike are undone.
 //  4. Stall. The probe would have met the target but for one long silence, which says nothing about
 //     the node's capacity. The window stays, unless this is the second late probe in a row.
 //  5. Cut. The window shrinks to the number of calls that the node can answer within the target, at
 //     the probe's pace. The queue may be that of other clients, so 16 calls remain, unless replies
-//     come too late for their callers.
+//     come too late for their callers. For the next round, upkeep is limited to what the node
+//     answers in two timeouts, or to 8 calls if that is more, so that it cannot pile up there.
 //
 // A small window has probably been cut for the queue of other clients, which can look like distance
 // or a stall. So three rounds show distance only if the window had more than 32 calls before them,
@@ -40,9 +41,8 @@ import (
 type Kind uint8
 
 const (
-	// Upkeep keeps a lock held. It neither waits for the window nor takes room in it. It has a limit of
-	// its own only while the node has a standing queue: what the node answers in two timeouts. Beyond
-	// that, renewals would queue at the node until all of them came too late.
+	// Upkeep keeps a lock held. It neither waits for the window nor takes room in it, and has a limit
+	// only after the rule Cut.
 	Upkeep Kind = iota
 	// Ordinary calls, such as releases, have room beyond that of acquisitions.
 	Ordinary
@@ -55,7 +55,7 @@ const (
 	initial     = 64
 	largest     = 4096
 	small       = 16 // what cuts leave while replies come in time
-	leastUpkeep = 32 // of the limit for upkeep
+	leastUpkeep = 8  // of the limit for upkeep
 	few         = 4  // so few calls say little about the node's capacity, even if they are late
 )
 
@@ -84,7 +84,7 @@ type Window struct {
 // A connection is the state that a new connection does not inherit.
 type connection struct {
 	base       time.Duration // 0 until a reply has come within the timeout
-	expected   time.Duration // the latest probe within the target; 0 if there was none
+	needed     time.Duration // see [Window.Needed]; 0 if unknown
 	heardAt    time.Duration // when the latest reply came
 	late       bool          // the latest probe was late
 	inFlight   int
@@ -129,7 +129,8 @@ func New(timeout time.Duration) Window {
 // also forgets the base, because the address may lead to another place now.
 func (w *Window) Reconnected() { w.connection = connection{} }
 
-// Admits reports whether there is room for a call. The node is behind if it owes replies that are late.
+// Admits reports whether there is room for a call. The node is behind if it owes replies that are
+// late, and ordinary calls then have no more room than in a new window.
 func (w *Window) Admits(k Kind, behind bool) bool {
 	switch {
 	case k == Upkeep:
@@ -145,13 +146,8 @@ func (w *Window) Admits(k Kind, behind bool) bool {
 }
 
 // Needed returns how much of its timeout an acquisition must have left to be answered in time. That
-// is the latest round trip within the target. Soon after a cut, it is [Window.Ample].
-func (w *Window) Needed() time.Duration {
-	if w.calm < calmRounds && w.base != 0 {
-		return w.Ample()
-	}
-	return w.expected
-}
+// is the round trip of the latest probe that has met the target or caused a cut, and [Window.Ample] at most.
+func (w *Window) Needed() time.Duration { return w.needed }
 
 // Ample returns how much of its timeout an acquisition should have left if there is a choice. That
 // allows for twice the target's queue at the node.
@@ -260,13 +256,13 @@ func (w *Window) grow(took time.Duration) {
 	w.calm = min(w.calm+1, calmRounds)
 	// A stall in the first round looks like the base, so that round is no measure.
 	if !w.round.first {
-		w.expected = took
+		w.needed = took
 	}
 }
 
 func (w *Window) followDistance(base time.Duration) {
 	before := w.streak.plateau
-	w.base, w.expected, w.streak = base, base, streak{}
+	w.base, w.needed, w.streak = base, base, streak{}
 	w.size, w.calm = max(w.size, before.size), max(w.calm, before.calm)
 }
 
@@ -287,6 +283,6 @@ func (w *Window) cut(now, took time.Duration) {
 	}
 	if r.used > harmless {
 		w.size = max(least, min(w.size*3/4, atPace(r.used, w.target())))
-		w.calm, w.cutAt = 0, now
+		w.calm, w.cutAt, w.needed = 0, now, min(took, w.Ample())
 	}
 }

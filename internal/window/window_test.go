@@ -196,7 +196,7 @@ func TestUpkeepHasALimitOnlyWhileTheNodeHasAStandingQueue(t *testing.T) {
 	}{
 		"a stall":                          {[]round{{first: 900 * ms, last: 900 * ms}}, none},
 		"what is answered in two timeouts": {[]round{{first: 210 * ms, last: 400 * ms}}, 160},
-		"a very slow node":                 {[]round{{first: base, last: time.Minute}}, 32},
+		"a very slow node":                 {[]round{{first: base, last: time.Minute}}, 8},
 		"the queue has gone":               {[]round{{first: base, last: time.Minute}, {first: base, last: base}}, none},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestTheTimeThatAnAcquisitionNeeds(t *testing.T) {
 		"the first round may have been a stall": {nil, 0},
 		"the latest probe":                      {[]round{{first: base, last: 130 * ms}}, 130 * ms},
 		"a stall changes nothing":               {[]round{{first: base, last: base}, {first: timeout, last: timeout}}, base},
-		"twice the target's queue after a cut":  {[]round{{first: 210 * ms, last: 400 * ms}, {first: base, last: base}}, 300 * ms},
+		"twice the target's queue at most":      {[]round{{first: 210 * ms, last: 400 * ms}}, 300 * ms},
 		"the new base on a longer route":        {slices.Repeat([]round{{first: 450 * ms, last: 450 * ms}}, 3), 450 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
