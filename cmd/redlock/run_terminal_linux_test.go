@@ -145,7 +145,7 @@ func TestRedlockGoesOnIfOnlyItsCommandIsContinued(t *testing.T) {
 	t.Parallel()
 	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")
 	screen, p := onTerminal(t, cluster, `set -m
-"$R" run job -- sh -c 'echo $$ >`+file+`; kill -TSTP 0; while grep -q "(stopped)" /proc/$PPID/status; do sleep 0.1; done; echo "both" "run"'
+"$R" run job -- sh -c 'echo $$ >`+file+`; kill -TSTP 0; set -- $(cat /proc/$PPID/stat); while grep -q "(stopped)" /proc/$4/status; do sleep 0.1; done; echo "both" "run"'
 kill -CONT $(cat `+file+`); read line`)
 	screen.await("both run", 1)
 	requireFree(t, cluster)

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // listWithPS lists the processes on systems without Linux's /proc. It is built on Linux too, where it
 // is tested. It returns nothing if ps fails.
 func listWithPS() []process {
-	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "args=")
+	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "lstart=", "-o", "args=")
 	ps.Env = []string{}
 	ps.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // The terminal's signals must not reach it.
 	out, err := ps.Output()
@@ -26,12 +27,17 @@ func listWithPS() []process {
 func parsePS(out string) (all []process) {
 	for line := range strings.Lines(out) {
 		var p process
-		var state string
-		// A zombie may have no arguments.
-		if n, _ := fmt.Sscanf(line, "%d %d %d %s %s", &p.id, &p.parent, &p.group, &state, &p.name); n >= 4 && p.id > 0 {
-			p.state = state[0]
-			all = append(all, p)
+		var state, weekday, month, day, hour, year string
+		n, _ := fmt.Sscanf(line, "%d %d %d %s %s %s %s %s %s %s",
+			&p.id, &p.parent, &p.group, &state, &weekday, &month, &day, &hour, &year, &p.name)
+		if n < 4 || p.id <= 0 { // A zombie may have no start and no arguments.
+			continue
 		}
+		p.state = state[0]
+		if start, err := time.Parse(time.ANSIC, strings.Join([]string{weekday, month, day, hour, year}, " ")); err == nil {
+			p.start = int(start.Unix())
+		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,7 +49,8 @@ func run(ctx context.Context, t *testing.T, script string, timeLeft time.Duratio
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	out := &output{cancel: cancel}
-	cmd := exec.Command("sh", "-c", script)
+	started := filepath.Join(t.TempDir(), "started")
+	cmd := exec.Command("sh", "-c", `: >"$0"; `+script, started)
 	cmd.Stdout = out
 	grace := time.Minute // this machine may be busy
 	if strings.HasPrefix(script, "trap '' TERM") {
@@ -59,7 +61,7 @@ func run(ctx context.Context, t *testing.T, script string, timeLeft time.Duratio
 		Signals: signals,
 		// Every command gets to start.
 		TimeLeft: func() time.Duration {
-			if cmd.Process == nil {
+			if _, err := os.Stat(started); err != nil {
 				return plenty
 			}
 			return timeLeft

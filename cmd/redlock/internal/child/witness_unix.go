@@ -4,6 +4,7 @@ package child
 
 import (
 	"os"
+	"os/exec"
 	"os/signal"
 	"slices"
 	"syscall"
@@ -14,7 +15,8 @@ import (
 // to the whole group, and so tells them from those that were sent to us alone, which we must pass on.
 // Go does not show where a signal has come from.
 type witness struct {
-	helper[byte, signalCounts]
+	*helper
+	unread    int           // replies that were too late for their request
 	unmatched signalCounts  // the group's signals whose copies we have not read yet
 	countedAt [32]time.Time // when each count last grew
 }
@@ -22,11 +24,42 @@ type witness struct {
 // signalCounts has a number for each signal.
 type signalCounts [32]uint16
 
+// startWitness starts program as a witness, or returns nil.
+func startWitness(program string) *witness {
+	h, err := startHelper(&exec.Cmd{Path: program}, witnessRole)
+	if err != nil {
+		return nil
+	}
+	return &witness{helper: h}
+}
+
+// awaitReady returns false if the witness has died instead.
+func (w *witness) awaitReady() bool {
+	_, err := receive[signalCounts](w.pipes)
+	return err == nil
+}
+
+// ask returns the signals since the last request, or none if the witness does not answer.
+func (w *witness) ask() (counts signalCounts) {
+	err := send(w.pipes, byte(0))
+	if err != nil {
+		return signalCounts{}
+	}
+	_ = w.in.SetReadDeadline(time.Now().Add(helperTimeout)) // Pipes have deadlines.
+	for w.unread++; w.unread > 0; w.unread-- {
+		if counts, err = receive[signalCounts](w.pipes); err != nil {
+			_ = w.cmd.Process.Signal(syscall.SIGCONT) // It may have been stopped together with us.
+			return signalCounts{}
+		}
+	}
+	return counts
+}
+
 // update fetches the witness's new signals. The system merges signals that come in quick succession, so
 // some are never matched. They must not hide later ones.
 func (w *witness) update() {
 	now := time.Now()
-	for s, n := range w.ask(0) {
+	for s, n := range w.ask() {
 		if now.Sub(w.countedAt[s]) > together {
 			w.unmatched[s] = 0
 		}
@@ -59,22 +92,31 @@ func (w *witness) forget() {
 
 // serveAsWitness must run on the main thread. The system signals the newest process of a group first, and
 // prefers its main thread. So a signal about which redlock asks has been handled before the request is read.
-func serveAsWitness() {
+func serveAsWitness(p pipes) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, slices.Concat(ending, crashing, others, stopping)...)
-	serve(func(byte) (counts signalCounts) {
-		// Stop waits until every signal that has been handled is in its channels.
-		barrier := make(chan os.Signal, 1)
-		signal.Notify(barrier, syscall.SIGWINCH)
-		signal.Stop(barrier)
-
-		for len(signals) > 0 {
-			s := <-signals
-			counts[s.(syscall.Signal)]++
-			if slices.Contains(stopping, s) { // It discards a SIGCONT that is pending here, but perhaps not in redlock.
-				counts[syscall.SIGCONT] = max(counts[syscall.SIGCONT], 1)
-			}
+	var counts signalCounts // The first reply says that the witness is ready.
+	for send(p, counts) == nil {
+		if _, err := receive[byte](p); err != nil {
+			return
 		}
-		return counts
-	})
+		counts = countSignals(signals)
+	}
+}
+
+// countSignals empties a channel of all signals that have been handled.
+func countSignals(signals <-chan os.Signal) (counts signalCounts) {
+	// Stop waits until every signal that has been handled is in its channels.
+	barrier := make(chan os.Signal, 1)
+	signal.Notify(barrier, syscall.SIGWINCH)
+	signal.Stop(barrier)
+
+	for len(signals) > 0 {
+		s := <-signals
+		counts[s.(syscall.Signal)]++
+		if slices.Contains(stopping, s) { // It discards a SIGCONT that is pending here, but perhaps not in redlock.
+			counts[syscall.SIGCONT] = max(counts[syscall.SIGCONT], 1)
+		}
+	}
+	return counts
 }
