@@ -14,16 +14,18 @@ import (
 )
 
 func TestBenchPrintsLatencies(t *testing.T) {
+	t.Parallel()
 	_, env := clusterWith(t)
-	status, out, errs := program(t.Context(), env, "bench", "--duration", "2s", "-c", "2", "--fence")
+	status, out, errs := programApart(t, env, "bench", "--duration", "2s", "-c", "2", "--fence")
 	assert.Equal(t, exitOK, status, errs)
 	assert.Regexp(t, `^3 nodes, 2 at once: [1-9]\d* pairs in \d+\.\d s, \d+ a second\n\n +p50 +p90 +p99 +longest\nacquire +[0-9.]+ ms`, out)
 	assert.NotContains(t, out, "failed")
 }
 
 func TestBenchHasTheSameFieldsInJSONWhateverItMeasured(t *testing.T) {
+	t.Parallel()
 	_, env := clusterWith(t)
-	status, out, errs := program(t.Context(), env, "--json", "bench", "--duration", "2s")
+	status, out, errs := programApart(t, env, "--json", "bench", "--duration", "2s")
 	assert.Equal(t, exitOK, status, errs)
 	golden(t, "bench.json", out)
 }

@@ -13,6 +13,7 @@ import (
 )
 
 func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
+	t.Parallel()
 	c := redlocktest.Start(t, 3)
 	c.Node(0).Set("job", tokens.New("web1", 1), time.Hour)
 	plain := []string{"REDLOCK_NODES=" + strings.Join(c.Addrs(), ","), "REDLOCK_NODE_TIMEOUT=10s"}
@@ -42,7 +43,7 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		{append(plain, "REDLOCK_PREVIOUS_NODES=127.0.0.1:1", "REDLOCK_KEY_PREFIX=x:"), "check", 1, `no errors, but the previous one has`},
 		{moving, "break -y job", 0, `broken; it was held by web1`},
 	} {
-		status, stdout, stderr := program(t.Context(), step.env, strings.Fields(step.args)...)
+		status, stdout, stderr := programApart(t, step.env, strings.Fields(step.args)...)
 		assert.Equal(t, step.status, status, step.args+": "+stderr)
 		assert.Regexp(t, step.want, stdout)
 	}

@@ -247,25 +247,26 @@ func isAlive(t *testing.T, file string) bool {
 
 func TestOnATerminalTheJobIsKilledAndNobodyElseInItsGroup(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]string{"lost lock": "195", "SIGKILL": "137"} {
+	for name, test := range map[string]struct{ outer, cause, status string }{
+		"lost lock":               {"", "lost", "195"},
+		"SIGKILL":                 {"", "SIGKILL", "137"},
+		"SIGKILL in an outer run": {`"$R" run outer -- env ` + asCommand + `=1`, "SIGKILL", "137"},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cluster, dir := redlocktest.Start(t, 1), t.TempDir()
-			// The caller's own orphan begins after the job. The job's last orphan begins just before the end.
-			screen, p := onTerminal(t, cluster, `cd `+dir+`
-"$R" run --grace 100ms job -- sh -c 'trap "" TERM; sleep 60 & echo $! >child; echo >began
-	until [ -e go ]; do sleep 0.01; done; (env -i sleep 60 & echo $! >orphan); echo ready; wait' &
-until [ -e began ]; do sleep 0.01; done; (sleep 60 & echo $! >neighbour)
-read line; echo >go; read line; [ "$line" = SIGKILL ] && kill -KILL $!; wait $!; echo "ended with $?"; read line`)
-			require.Eventually(t, func() bool { return fileExists(filepath.Join(dir, "neighbour")) }, eventually, 10*time.Millisecond)
-			time.Sleep(5 * time.Second) // The monitor looks for new neighbours every second, unless the machine is busy.
-			screen.send("go\n")
+			// The job and its caller each leave an orphan just before the end.
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "script"), []byte(`
+"$R" run --grace 100ms --ttl 10s job -- sh -c 'trap "" TERM; sleep 60 & echo $! >child; (env -i sleep 60 & echo $! >orphan); echo ready; wait' &
+read line; (sleep 60 & echo $! >neighbour); [ "$line" = SIGKILL ] && kill -KILL $!; wait $!; echo "ended with $?"; read line`), 0o600))
+			screen, p := onTerminal(t, cluster, "cd "+dir+"; "+test.outer+" bash script")
 			screen.await("ready", 1)
-			screen.send(name + "\n")
-			if name == "lost lock" {
+			screen.send(test.cause + "\n")
+			if test.cause == "lost" {
+				require.Eventually(t, func() bool { return fileExists(filepath.Join(dir, "neighbour")) }, eventually, 10*time.Millisecond)
 				cluster.Node(0).Delete("job")
 			}
-			screen.await("ended with "+end, 1)
+			screen.await("ended with "+test.status, 1)
 			require.Eventually(t, func() bool {
 				return !isAlive(t, filepath.Join(dir, "child")) && !isAlive(t, filepath.Join(dir, "orphan"))
 			}, eventually, 10*time.Millisecond)

@@ -494,16 +494,14 @@ func TestWithoutAPathTheCommandIsFoundInTheDefaultPath(t *testing.T) {
 func TestKillingTheGroupOfRedlockKillsTheChildrenOfTheCommand(t *testing.T) {
 	t.Parallel()
 	cmd := commandLine(t, redlocktest.Start(t, 1), "run", "job", "--", "sh", "-c",
-		`trap 'echo attended' USR1; sleep 60 & echo ready; wait; wait`)
+		`sleep 60 & echo ready; wait`)
 	p := startCommand(t, cmd)
 	p.line()
-	p.signal(syscall.SIGUSR1) // When this has been passed on, the watchdog knows the group.
-	require.Equal(t, "attended", p.line())
 	require.NoError(t, syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
 	assert.Empty(t, p.rest())
 }
 
-func TestTheWatchdogSparesWhatACommandLeavesInTheBackground(t *testing.T) {
+func TestTheKeeperSparesWhatACommandLeavesInTheBackground(t *testing.T) {
 	t.Parallel()
 	cmd := commandLine(t, redlocktest.Start(t, 1), "run", "job", "--", "sh", "-c", `(read line <&3; echo spared) 2>&- &`)
 	input, writer, err := os.Pipe()

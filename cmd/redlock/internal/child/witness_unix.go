@@ -84,12 +84,6 @@ func (w *witness) match(s syscall.Signal) bool {
 	return true
 }
 
-// forget drops the signals so far.
-func (w *witness) forget() {
-	w.update()
-	w.unmatched = signalCounts{}
-}
-
 // serveAsWitness must run on the main thread. The system signals the newest process of a group first, and
 // prefers its main thread. So a signal about which redlock asks has been handled before the request is read.
 func serveAsWitness(p pipes) {
