@@ -17,8 +17,8 @@ func listWithPS() []process {
 	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "lstart=", "-o", "args=")
 	ps.Env = []string{}
 	ps.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // The terminal's signals must not reach it.
-	out, err := ps.Output()
-	if err != nil {
+	out, _ := ps.Output()                               // A keeper may reap ps first, which is an error although the list is complete.
+	if len(out) == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(parsePS(string(out)), func(p process) bool { return p.id == ps.Process.Pid })

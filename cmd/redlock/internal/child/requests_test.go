@@ -38,7 +38,7 @@ func TestAKeyThatTheCommandSurvivesIsNoRequestToEnd(t *testing.T) {
 		for _, s := range test.signals {
 			r.note(s.number, s.wholeGroup, now.Add(-s.ago))
 		}
-		assert.Equal(t, test.requested, r.explain(test.status, now), name)
+		assert.Equal(t, test.requested, r.causedExit(test.status, now), name)
 	}
 }
 
