@@ -2,6 +2,7 @@ package lookup_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -64,4 +65,37 @@ func TestDialsShareTheirRetriesAndTakeASlowAnswer(t *testing.T) {
 		}
 		require.Equal(t, 5, lookups)
 	})
+}
+
+func TestALookupFailsOnlyWhenNoneIsRunning(t *testing.T) {
+	const slow = 1200 * time.Millisecond
+	errRefused, errUnknown := errors.New("refused"), errors.New("no such host")
+	for name, test := range map[string]struct {
+		first, retry error
+		retryTakes   time.Duration
+		want         error
+		took         time.Duration
+	}{
+		"the retries are refused":    {nil, errRefused, 0, nil, slow},
+		"a retry outlasts the first": {errRefused, nil, slow, nil, slow + 500*time.Millisecond},
+		"every lookup fails slowly":  {errUnknown, errUnknown, slow, errUnknown, slow + time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			_, err := lookup.DialWith(t.Context(), func(ctx context.Context, d *net.Dialer) (net.Conn, error) {
+				takes, outcome := test.retryTakes, test.retry
+				if d.Resolver == net.DefaultResolver {
+					takes, outcome = slow, test.first
+				}
+				select {
+				case <-time.After(takes):
+					return new(net.TCPConn), outcome
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			})
+			require.ErrorIs(t, err, test.want, name)
+			require.Equal(t, test.took, time.Since(began), name)
+		})
+	}
 }

@@ -1,0 +1,83 @@
+package lookup
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/hedge"
+)
+
+// headStart is how long an address has before the next one is tried beside it, as in RFC 8305.
+const headStart = 250 * time.Millisecond
+
+// Dial is like [net.Dialer.DialContext], but races the addresses of a name. A net.Dialer tries those
+// of one family in turn, so a single silent address takes up half of its time.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	var d net.Dialer
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || !needsLookup(network, host) {
+		return d.DialContext(ctx, network, address)
+	}
+	ips, err := withRetries(ctx, new(atomic.Bool), func([]net.IPAddr) {}, func(ctx context.Context, r *net.Resolver) ([]net.IPAddr, error) {
+		return r.LookupIPAddr(ctx, host) // LookupNetIP would drop the zone of a link-local address.
+	})
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+	}
+	if ips = inOrder(network, ips); len(ips) == 0 {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: &net.AddrError{Err: "no suitable address found", Addr: host}}
+	}
+	return race(ctx, ips, func(ctx context.Context, ip net.IPAddr) (net.Conn, error) {
+		return d.DialContext(ctx, network, net.JoinHostPort(ip.String(), port))
+	})
+}
+
+func needsLookup(network, host string) bool {
+	_, notIP := netip.ParseAddr(host)
+	return host != "" && notIP != nil && (network == "tcp" || network == "tcp4" || network == "tcp6")
+}
+
+// inOrder returns the addresses that suit the network. IPv4 and IPv6 take turns, beginning with the
+// family that the resolver prefers, so that a broken family costs one head start.
+func inOrder(network string, ips []net.IPAddr) (ordered []net.IPAddr) {
+	isV4 := func(ip net.IPAddr) bool { return ip.IP.To4() != nil }
+	var preferred, other []net.IPAddr
+	for _, ip := range ips {
+		switch {
+		case network == "tcp4" && !isV4(ip), network == "tcp6" && isV4(ip):
+		case isV4(ip) == isV4(ips[0]):
+			preferred = append(preferred, ip)
+		default:
+			other = append(other, ip)
+		}
+	}
+	ordered = preferred
+	for i, ip := range other {
+		ordered = slices.Insert(ordered, min(2*i+1, len(ordered)), ip)
+	}
+	return ordered
+}
+
+// race returns the first connection to any address. The next address is tried when the latest has
+// failed, or has had its head start. If all fail, the error is that of the first.
+func race(ctx context.Context, ips []net.IPAddr, dial func(context.Context, net.IPAddr) (net.Conn, error)) (net.Conn, error) {
+	group := hedge.New(ctx, func(c net.Conn) { _ = c.Close() }) // Nobody has used it.
+	defer group.Close()
+	failures := make([]error, len(ips))
+	for i := 0; i < len(ips) || group.Running(); i++ {
+		if i < len(ips) {
+			group.Start(func(ctx context.Context) (conn net.Conn, _ error) {
+				conn, failures[i] = dial(ctx, ips[i])
+				return conn, failures[i]
+			})
+		}
+		if conn, err := group.Await(headStart); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, failures[0]
+}
