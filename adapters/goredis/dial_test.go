@@ -3,7 +3,12 @@ package goredis_test
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"log"
+	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
@@ -35,4 +40,27 @@ func TestTheDefaultDialerDoesNotWaitForALookupThatHangs(t *testing.T) {
 		require.NoError(t, client.Close())
 		require.ErrorIs(t, err, context.Canceled, name)
 	}
+}
+
+// The dialer has the code of the default one, but other options.
+func TestADialerOfGoRedisKeepsItsOwnTLSSettings(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	greeted, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.TLS = &tls.Config{MinVersion: tls.VersionTLS12, VerifyConnection: func(tls.ConnectionState) error { cancel(); return nil }}
+	server.StartTLS()
+	defer server.Close()
+	trusted := x509.NewCertPool()
+	trusted.AddCert(server.Certificate())
+	encrypted := redis.NewClient(&redis.Options{TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted}})
+	defer encrypted.Close()
+
+	client := redis.NewClient(&redis.Options{Addr: server.Listener.Addr().String(), Dialer: encrypted.Options().Dialer})
+	defer client.Close()
+	l, err := goredis.New([]redis.UniversalClient{client})
+	require.NoError(t, err)
+	_, err = l.Acquire(greeted, "job")
+	require.NoError(t, l.Close())
+	require.ErrorIs(t, err, context.Canceled)
 }
