@@ -24,7 +24,7 @@ type scenario struct {
 
 var kinds = map[string]waiting.Kind{
 	"yielded": waiting.Yielded, "refused": waiting.Refused, "sent": waiting.JoinSent,
-	"unsent": waiting.JoinUnsent, "joined": waiting.Joined, "failed": waiting.JoinFailed,
+	"unsent": waiting.JoinUnsent, "joined": waiting.Joined, "failed": waiting.JoinFailed, "error": waiting.JoinRefused,
 	"woken": waiting.Woken, "resubscribed": waiting.Resubscribed, "timeout": waiting.TimedOut,
 	"admitted": waiting.Admitted,
 }
@@ -50,6 +50,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.BoolVar(&v.OnlyNode, "only-node", v.OnlyNode, "")
 	f.DurationVar(&v.ClaimedUntil, "claimed-until", v.ClaimedUntil, "")
 	f.Func("granted", "", nodes(&e.Refusal.Granted))
+	f.Func("failed", "", nodes(&e.Refusal.Failed))
 	f.Func("by", "", nodes(&e.Refusal.Refused))
 	f.BoolVar(&e.Refusal.ByQuorum, "quorum", false, "")
 	f.BoolVar(&e.Refusal.Foreign, "foreign", false, "")
