@@ -77,6 +77,28 @@ func TestARivalThatNeverConcedesCostsOneBoundedTieBreak(t *testing.T) {
 	})
 }
 
+func TestATryDoesNotWaitForATokenThatHasHadAQuorum(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		each(c, []int{1, 2}, func(n *redlocktest.Node) { n.Set(job, lowest, time.Hour) })
+		refusedTry(t, l, "is held by low")
+		c.Node(2).Stop()
+		synctest.Wait()
+		require.Zero(t, refusedTry(t, l, "is held or wanted by low"))
+	})
+}
+
+func TestATryDoesNotWaitForATokenThatIsOlderThanAnyTieBreak(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, l := tied(t, lowest, time.Hour)
+		c.Node(0).Set(job, highest, time.Second/2) // Another's try occupies the free node.
+		require.Zero(t, refusedTry(t, l, "is held or wanted by"))
+		time.Sleep(2 * redlock.DefaultNodeTimeout)
+		require.Zero(t, refusedTry(t, l, "is held or wanted by low"))
+	})
+}
+
 func TestATieBreakOnASlowNodeEndsWithinThreeTimeouts(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, l := tied(t, lowest, time.Hour)
