@@ -123,8 +123,11 @@ func TestANodeThatKeepsReplyingWithErrorsIsNotFlooded(t *testing.T) {
 						continue // In the quick run, the uses share the faults.
 					}
 					multiple := 4
-					if f.kind.Reroutes() {
+					switch joinFails := f.commands == nil || f.commands[0] == "EVAL" || f.commands[0] == "ZADD"; {
+					case f.kind.Reroutes():
 						multiple = 21
+					case name == "permits" && waits && joinFails: // These waiters poll.
+						multiple = 12
 					}
 					got := loadUnder(t, u, waits, func(n *redlocktest.Node) { n.SetError(f.reply, f.commands...) })
 					assert.LessOrEqual(t, got.scripts, multiple*healthy.scripts+4*seconds, "%v: %+v, and %+v when healthy", f, got, healthy)
@@ -132,6 +135,83 @@ func TestANodeThatKeepsReplyingWithErrorsIsNotFlooded(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestContendersDoNotFloodANodeThatQueuesThemButGrantsNothing(t *testing.T) {
+	contend := func(t *testing.T, u use, failing int, reply string) (scripts int) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer cancel()
+			lockers := make([]*redlock.Locker, 10)
+			for i := range lockers {
+				lockers[i] = newLocker(t, c)
+			}
+			c.Node(failing).SetError(reply, "SET")
+			for _, l := range lockers {
+				running.Go(func() {
+					for ctx.Err() == nil {
+						u(ctx, l, job, func(context.Context, *redlock.Lock) error { time.Sleep(200 * time.Millisecond); return nil })
+					}
+				})
+			}
+			time.Sleep(2 * time.Second)
+			before := calls(c)[failing]
+			time.Sleep(floodSpan)
+			scripts = calls(c)[failing] - before
+		})
+		return scripts
+	}
+	for _, name := range []string{"locks", "permits"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			healthy, failing := 0, 0
+			for node := range 3 { // One of them has the queue.
+				healthy = max(healthy, contend(t, uses[name], node, ""))
+				failing = max(failing, contend(t, uses[name], node, "NOPERM this user may not"))
+			}
+			require.Less(t, failing, 4*healthy)
+		})
+	}
+}
+
+func TestKeysThatAreForbiddenForGoodDoNotHoldUpOneThatMetABusyMoment(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c, redlock.WithTTL(time.Minute))
+		good := acquired(t, l, job)
+		for i := range 50 {
+			k := acquired(t, l, fmt.Sprint("stuck", i), redlock.WithShared(true))
+			c.Node(0).SetError("NOPERM this user may not", "ZREM")
+			released(t, k)
+		}
+		time.Sleep(5 * time.Second)
+		c.Node(0).SetError("BUSY with a script")
+		released(t, good)
+		c.Node(0).SetError("NOPERM this user may not", "ZREM")
+		time.Sleep(100 * time.Millisecond)
+		requireFree(t, c, job)
+	})
+}
+
+func TestCloseSeesThatARefusingNodeHasRecovered(t *testing.T) {
+	for range 10 { // The pauses are random.
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			l := newLocker(t, c, redlock.WithTTL(time.Minute))
+			c.Node(0).SetError("BUSY with a script", "DEL")
+			for i := range 20 {
+				released(t, acquired(t, l, fmt.Sprint(job, i)))
+			}
+			time.Sleep(3 * time.Second)
+			time.AfterFunc(redlock.DefaultNodeTimeout*3/2, func() { c.Node(0).SetError("") })
+			require.NoError(t, l.Close())
+			require.Less(t, len(c.Node(0).Keys()), 20)
+		})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/hedge"
@@ -22,7 +21,7 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if err != nil || !needsLookup(network, host) {
 		return d.DialContext(ctx, network, address)
 	}
-	ips, err := withRetries(ctx, new(atomic.Bool), func([]net.IPAddr) {}, func(ctx context.Context, r *net.Resolver) ([]net.IPAddr, error) {
+	ips, err := resolve(ctx, func(ctx context.Context, r *net.Resolver) ([]net.IPAddr, error) {
 		return r.LookupIPAddr(ctx, host) // LookupNetIP would drop the zone of a link-local address.
 	})
 	if err != nil {

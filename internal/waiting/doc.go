@@ -40,8 +40,8 @@
 //     another library.
 //  10. rejoin: A waiter joins again if its place may be lost, and makes an attempt if the node does
 //     not reply. Otherwise one failed node would stop everybody. If the node replies with an error,
-//     the waiter queues elsewhere for five seconds, and until that node votes again. The node may be
-//     unable to store a claim, and would then wake it again and again.
+//     the waiter queues elsewhere for at least five seconds, and until that node votes again. The node
+//     may be unable to store a claim, and would then wake it again and again.
 //  11. sweep: Some releases wake a waiter at every node, because clients can disagree on where the
 //     queue is.
 //  12. bar: A writer that has met readers keeps new ones out, at every node, unless they have a
