@@ -147,15 +147,17 @@ func TestContendersDoNotFloodANodeThatQueuesThemButGrantsNothing(t *testing.T) {
 			var running sync.WaitGroup
 			defer running.Wait()
 			defer cancel()
-			lockers := make([]*redlock.Locker, 10)
+			lockers := make([]*redlock.Locker, 20)
 			for i := range lockers {
 				lockers[i] = newLocker(t, c)
 			}
+			each(c, upTo(3), func(n *redlocktest.Node) { n.SetDelay(time.Millisecond / 2) })
 			c.Node(failing).SetError(reply, "SET")
 			for _, l := range lockers {
 				running.Go(func() {
 					for ctx.Err() == nil {
 						u(ctx, l, job, func(context.Context, *redlock.Lock) error { time.Sleep(200 * time.Millisecond); return nil })
+						time.Sleep(time.Millisecond)
 					}
 				})
 			}
