@@ -139,44 +139,42 @@ func TestANodeThatKeepsReplyingWithErrorsIsNotFlooded(t *testing.T) {
 }
 
 func TestContendersDoNotFloodANodeThatQueuesThemButGrantsNothing(t *testing.T) {
-	contend := func(t *testing.T, u use, failing int, reply string) (scripts int) {
-		t.Helper()
+	t.Parallel()
+	work := func(context.Context, *redlock.Lock) error {
+		time.Sleep(200 * time.Millisecond)
+		return nil
+	}
+	for _, name := range []string{"locks", "permits"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			ctx, cancel := context.WithCancel(t.Context())
 			var running sync.WaitGroup
 			defer running.Wait()
 			defer cancel()
-			lockers := make([]*redlock.Locker, 20)
-			for i := range lockers {
-				lockers[i] = newLocker(t, c)
-			}
-			each(c, upTo(3), func(n *redlocktest.Node) { n.SetDelay(time.Millisecond / 2) })
-			c.Node(failing).SetError(reply, "SET")
-			for _, l := range lockers {
+			for range 20 {
+				l := newLocker(t, c)
 				running.Go(func() {
 					for ctx.Err() == nil {
-						u(ctx, l, job, func(context.Context, *redlock.Lock) error { time.Sleep(200 * time.Millisecond); return nil })
+						uses[name](ctx, l, job, work)
 						time.Sleep(time.Millisecond)
 					}
 				})
 			}
-			time.Sleep(2 * time.Second)
-			before := calls(c)[failing]
-			time.Sleep(floodSpan)
-			scripts = calls(c)[failing] - before
-		})
-		return scripts
-	}
-	for _, name := range []string{"locks", "permits"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			healthy, failing := 0, 0
-			for node := range 3 { // One of them has the queue.
-				healthy = max(healthy, contend(t, uses[name], node, ""))
-				failing = max(failing, contend(t, uses[name], node, "NOPERM this user may not"))
+			each(c, upTo(3), func(n *redlocktest.Node) { n.SetDelay(time.Millisecond / 2) })
+			measure := func() []int {
+				time.Sleep(floodSpan)
+				before := calls(c)
+				time.Sleep(floodSpan)
+				scripts := calls(c)
+				for node := range scripts {
+					scripts[node] -= before[node]
+				}
+				return scripts
 			}
-			require.Less(t, failing, 4*healthy)
+			healthy := measure()
+			queue := slices.Index(healthy, slices.Max(healthy))
+			c.Node(queue).SetError("NOPERM this user may not", "SET")
+			require.Less(t, slices.Max(measure()), 4*healthy[queue], name)
 		})
 	}
 }
