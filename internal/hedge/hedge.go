@@ -83,3 +83,22 @@ func (g *Group[T]) Close() {
 		}
 	}
 }
+
+// Race tries the candidates in order, and returns the first success. The next attempt begins when the
+// newest has failed, or has had its head start. If all fail, Race returns their errors, in that order.
+func Race[C, T any](ctx context.Context, candidates []C, headStart time.Duration, discard func(T), try func(context.Context, C) (T, error)) (none T, failures []error) {
+	group, errs := New(ctx, discard), make([]error, len(candidates))
+	defer group.Close()
+	for i := 0; i < len(candidates) || group.Running(); i++ {
+		if i < len(candidates) {
+			group.Start(func(ctx context.Context) (value T, _ error) {
+				value, errs[i] = try(ctx, candidates[i])
+				return value, errs[i]
+			})
+		}
+		if value, err := group.Await(headStart); err == nil {
+			return value, nil
+		}
+	}
+	return none, errs
+}

@@ -61,22 +61,12 @@ func inOrder(network string, ips []net.IPAddr) (ordered []net.IPAddr) {
 	return ordered
 }
 
-// race returns the first connection to any address. The next address is tried when the latest has
-// failed, or has had its head start. If all fail, the error is that of the first.
+// race returns the first connection to any address. If all fail, the error is that of the first.
 func race(ctx context.Context, ips []net.IPAddr, dial func(context.Context, net.IPAddr) (net.Conn, error)) (net.Conn, error) {
-	group := hedge.New(ctx, func(c net.Conn) { _ = c.Close() }) // Nobody has used it.
-	defer group.Close()
-	failures := make([]error, len(ips))
-	for i := 0; i < len(ips) || group.Running(); i++ {
-		if i < len(ips) {
-			group.Start(func(ctx context.Context) (conn net.Conn, _ error) {
-				conn, failures[i] = dial(ctx, ips[i])
-				return conn, failures[i]
-			})
-		}
-		if conn, err := group.Await(headStart); err == nil {
-			return conn, nil
-		}
+	discard := func(c net.Conn) { _ = c.Close() } // Nobody has used it.
+	conn, failures := hedge.Race(ctx, ips, headStart, discard, dial)
+	if failures != nil {
+		return nil, failures[0]
 	}
-	return nil, failures[0]
+	return conn, nil
 }
