@@ -12,8 +12,8 @@ const (
 	JoinSent                 // the join is on its way to the node in the View
 	JoinUnsent               // the process has no subscription at that node yet
 	Joined                   // the node has replied to a join
-	JoinFailed               // the join has failed, and the waiter stays at that node
-	JoinRefused              // the node has replied to a join with an error, and the waiter may move
+	JoinFailed               // the join has failed, but that is no reason to avoid the node
+	JoinRefused              // the node has replied to a join with an error, so the waiter avoids it
 	Woken                    // a wake-up has arrived
 	Resubscribed             // a subscription has begun or ended
 	TimedOut                 // the sleep is over
