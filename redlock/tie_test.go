@@ -90,13 +90,17 @@ func TestATryDoesNotWaitForATokenThatHasHadAQuorum(t *testing.T) {
 }
 
 func TestATryDoesNotWaitForATokenThatIsOlderThanAnyTieBreak(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c, l := tied(t, lowest, time.Hour)
-		c.Node(0).Set(job, highest, time.Second/2) // Another's try occupies the free node.
-		require.Zero(t, refusedTry(t, l, "is held or wanted by"))
-		time.Sleep(2 * redlock.DefaultNodeTimeout)
-		require.Zero(t, refusedTry(t, l, "is held or wanted by low"))
-	})
+	const delay = time.Millisecond
+	for slower := range 2 { // If node 1 is the slower one, the first try concedes before it names the token.
+		synctest.Test(t, func(t *testing.T) {
+			c, l := tied(t, lowest, time.Hour)
+			c.Node(slower).SetReplyDelay(delay)
+			c.Node(0).Set(job, highest, time.Second/2) // Another's try occupies the free node.
+			require.LessOrEqual(t, refusedTry(t, l, "is held or wanted by"), delay)
+			time.Sleep(2*redlock.DefaultNodeTimeout + delay)
+			require.LessOrEqual(t, refusedTry(t, l, "is held or wanted by low"), delay)
+		})
+	}
 }
 
 func TestATieBreakOnASlowNodeEndsWithinThreeTimeouts(t *testing.T) {
