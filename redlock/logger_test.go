@@ -16,6 +16,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/logqueue"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/leader"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 func TestWhatNoErrorSaysIsLogged(t *testing.T) {
@@ -49,6 +51,48 @@ func TestWhatNoErrorSaysIsLogged(t *testing.T) {
 		require.Equal(t, 1, strings.Count(text, `level=INFO msg="node is back" node=node1.redlocktest:6379`), text)
 		require.NotContains(t, text, k.Token())
 	})
+}
+
+func TestAReleaseWhoseErrorIsNotReturnedIsLoggedAtABoundedRate(t *testing.T) {
+	type work = func(context.Context, *redlock.Lock) error
+	for name, run := range map[string]func(context.Context, *redlock.Locker, string, work) error{
+		"Do": func(ctx context.Context, l *redlock.Locker, name string, fn work) error { return l.Do(ctx, name, fn) },
+		"DoOnce": func(ctx context.Context, l *redlock.Locker, name string, fn work) error {
+			_, err := l.DoOnce(ctx, name, time.Second, fn)
+			return err
+		},
+		"permit": func(ctx context.Context, l *redlock.Locker, name string, fn work) error {
+			return semaphore.Do(ctx, l, name, 1, fn)
+		},
+		"leader": func(ctx context.Context, l *redlock.Locker, name string, fn work) error {
+			ctx, resign := context.WithCancel(ctx)
+			defer resign()
+			return leader.Run(ctx, l, name, func(ctx context.Context, term *redlock.Lock) error {
+				defer resign()
+				return fn(ctx, term)
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				var log bytes.Buffer
+				c := newCluster(t, 1)
+				l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+				require.NoError(t, run(t.Context(), l, "confirmed", func(context.Context, *redlock.Lock) error { return nil }))
+				for i := range 6 { // They begin three seconds apart.
+					require.NoError(t, run(t.Context(), l, "refused"+strconv.Itoa(i), func(context.Context, *redlock.Lock) error {
+						c.Node(0).SetError("NOREPLICAS Not enough good replicas to write.", "EVAL", "EVALSHA")
+						return nil
+					}))
+					c.Node(0).SetError("")
+					time.Sleep(3 * time.Second)
+				}
+				require.NoError(t, l.Close())
+				require.Regexp(t, `^.* level=WARN msg="release not confirmed.* names=.refused0.*NOREPLICAS.* others_not_logged=0\n`+
+					`.* names=.refused4.* others_not_logged=3\n$`, log.String())
+			})
+		})
+	}
 }
 
 // slowLog counts what was written to it.
