@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
@@ -44,6 +45,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 		return errors.Join(err, l.Close())
 	}
 	board := NewBoard()
+	board.settings = settingRows(node.SetOf(locker).Locker)
 	helpers.Go(func() {
 		for n := range notices {
 			board.Take(n)

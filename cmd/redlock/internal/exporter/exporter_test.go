@@ -510,3 +510,42 @@ func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
 	assert.Equal(t, []string{"yes", "no", "no", "no", "unknown"}, column(page["survives"], 2))
 	assert.Equal(t, []string{"guard it", "--flag", "Option()"}, column(page["advice"], 2))
 }
+
+func TestTheHeadlineSaysIfTheSetupCouldNotBeJudged(t *testing.T) {
+	const unjudged = " The setup could not be judged: see the findings and the accidents."
+	for _, test := range []struct {
+		found   *admin.Report
+		verdict admin.Verdict
+		want    []string
+	}{
+		{&admin.Report{Findings: []admin.Finding{reached}}, admin.Verdict{Failover: "unknown"}, []string{"warning", "Locks work. They depend on a single node." + unjudged}},
+		{report(reached), admin.Verdict{FullMemory: "unknown"}, []string{"warning", "Locks work. 1 of 3 nodes may fail." + unjudged}},
+		{report(reached), admin.Verdict{NodeLoss: "unknown"}, []string{"ok", "Locks work. 1 of 3 nodes may fail."}},
+	} {
+		b := exporter.NewBoard()
+		test.found.Verdict = test.verdict
+		b.Examine(test.found)
+		assert.Equal(t, [][]string{test.want}, tables(t, b.View("", ""))["verdict"])
+	}
+}
+
+func TestThePageNamesTheKeyPrefixAndTheGuardsOfBothLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlocktest.StartPiped(t, 2)
+		old, err := redlock.New(c.Addrs()[:1], redlock.WithDialer(c.Dial))
+		require.NoError(t, err)
+		defer old.Close()
+		conn := serve(t, c, c.Addrs()[1:], redlock.WithKeyPrefix("lock:"), redlock.WithFailoverGuard(time.Minute), redlock.WithPrevious(old)).get(t, "/events")
+		defer conn.Close()
+		lines := bufio.NewScanner(conn)
+		for !strings.HasPrefix(lines.Text(), "data: ") {
+			require.True(t, lines.Scan(), lines.Err())
+		}
+		assert.Equal(t, [][]string{
+			{"info", "Key prefix", `"lock:"`},
+			{"info", "Guard", "failover guard of 1m0s"},
+			{"info", "Previous key prefix", "none"},
+			{"info", "Previous guard", "none"},
+		}, tables(t, json.RawMessage(strings.TrimPrefix(lines.Text(), "data: ")))["settings"])
+	})
+}

@@ -25,6 +25,7 @@ func (v View) MarshalJSON() ([]byte, error) {
 	}
 	return json.Marshal(map[string][][]string{
 		"verdict":  table(v.verdict),
+		"settings": table(v.settings),
 		"nodes":    table(v.nodes),
 		"members":  table(v.members),
 		"survives": table(v.survives),
@@ -114,9 +115,9 @@ type survivalRow struct {
 
 func (r survivalRow) cells() []string { return []string{string(r.answer), r.text, string(r.answer)} }
 
-type adviceRow struct{ label, text string }
+type labelledRow struct{ label, text string }
 
-func (r adviceRow) cells() []string { return []string{admin.LevelInfo.String(), r.label, r.text} }
+func (r labelledRow) cells() []string { return []string{admin.LevelInfo.String(), r.label, r.text} }
 
 type findingRow struct {
 	level      admin.Level
