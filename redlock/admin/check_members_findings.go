@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/outage"
 	"github.com/redquorum/go-redlock/internal/roster"
 )
 
@@ -229,32 +229,34 @@ func (c *crew) clockFinding() Finding {
 	return f
 }
 
-// At best, a held lock survives an outage of N if its TTL is 2.5 × N plus a second. The guide's formula
-// adds a margin for lost packets.
-func ttlToSurvive(outage time.Duration) time.Duration { return outage*5/2 + time.Second }
-func survivedOutage(ttl time.Duration) time.Duration  { return max(ttl-time.Second, 0) * 2 / 5 }
-
-// delayFinding reports witnesses that begin a failover only after held locks have expired. No TTL is
-// longer than the guard.
-func (c *crew) delayFinding() Finding {
-	const election = 2 * time.Second // from when a master counts as down until clients reach its successor
-	var wait time.Duration
+// downAfter returns the longest time for which a witness waits for a master, or 0 if none has told it.
+func (c *crew) downAfter() (wait time.Duration) {
 	for i := range c.Entries {
 		wait = max(wait, c.Entries[i].DownAfter)
 	}
-	witnesses, setting := "Sentinels wait", "down-after-milliseconds on each Sentinel"
-	if c.Failover == roster.ByCluster { // The timeout counts from a ping, which can come half a timeout after the failure.
-		witnesses, setting, wait = "members wait up to", "cluster-node-timeout on each member", wait*3/2
+	return wait
+}
+
+// delayMatters reports whether witnesses can promote a replica, and a guard bounds the TTLs.
+func (c *crew) delayMatters() bool {
+	return c.longestTTL > 0 && c.Failover != roster.Unseen && slices.ContainsFunc(c.Entries, func(e roster.Entry) bool { return c.isSuccessor(&e) })
+}
+
+// delayFinding reports a failover that outlasts held locks, even if their TTL is as long as the guard.
+func (c *crew) delayFinding() Finding {
+	wait := c.downAfter()
+	setting, where, failover := "down-after-milliseconds", "Sentinel", outage.OfSentinels(wait)
+	if c.Failover == roster.ByCluster {
+		setting, where, failover = "cluster-node-timeout", "member", outage.OfCluster(wait)
 	}
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "failover",
 		Endangers: "held locks: if a master crashes or hangs, they can expire before a replica takes over",
-		Fix:       fmt.Sprintf("lower %s, or raise the TTL and the guard to %v", setting, refusal.RoundUp(ttlToSurvive(wait+election))),
+		Fix:       fmt.Sprintf("lower %s on each %s, or raise the TTL and the guard to %v", setting, where, outage.TTLToSurvive(failover)),
 	}
-	survived, hasSuccessor := survivedOutage(c.longestTTL), slices.ContainsFunc(c.Entries, func(e roster.Entry) bool { return c.isSuccessor(&e) })
-	if c.longestTTL > 0 && wait > survived && hasSuccessor {
-		f.Seen = fmt.Sprintf("the %s %v before a failover, but with a guard of %v a held lock survives an outage of %v",
-			witnesses, wait, c.longestTTL, survived.Truncate(100*time.Millisecond))
+	if survived := outage.Survived(c.longestTTL); c.delayMatters() && wait > 0 && failover > survived {
+		f.Seen = fmt.Sprintf("with %s %d, a failover takes about %v, but with a guard of %v a held lock survives an outage of %v",
+			setting, wait.Milliseconds(), failover, c.longestTTL, survived)
 	}
 	return f
 }
@@ -271,6 +273,9 @@ func (c *crew) unknownFinding() Finding {
 		if c.Entries[i].Unannounced && c.members[i].State == MemberUp {
 			unknown = append(unknown, "whether the Sentinels reach "+c.members[i].Addr+" is unknown, because it has replica-announced no")
 		}
+	}
+	if c.delayMatters() && c.downAfter() == 0 {
+		unknown = slices.Insert(unknown, 0, "how long a failover takes is unknown")
 	}
 	if c.Unlocated > 0 {
 		unknown = append(unknown, fmt.Sprintf("the Sentinels count %d more among the replicas, with replica-announced no, which the master does not show", c.Unlocated))

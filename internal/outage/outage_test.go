@@ -1,0 +1,49 @@
+package outage_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/outage"
+)
+
+// slowest returns the longest setting, in steps of 100 ms, whose failover a TTL survives.
+func slowest(failover func(time.Duration) time.Duration, ttl time.Duration) string {
+	const step = 100 * time.Millisecond
+	var setting time.Duration
+	for failover(setting+step) <= outage.Survived(ttl) {
+		setting += step
+	}
+	if setting == 0 {
+		return "none"
+	}
+	return fmt.Sprint(setting.Milliseconds())
+}
+
+func TestTheManualsTableComesFromTheseFunctions(t *testing.T) {
+	page, err := os.ReadFile("../../docs/setup.md")
+	require.NoError(t, err)
+	table := "--:|\n"
+	for _, seconds := range []float64{5, 10, 20, 30, 60, 90} {
+		ttl := time.Duration(seconds * float64(time.Second))
+		table += fmt.Sprintf("| %v s | %v s | %s | %s | %v s | %v s |\n", seconds, outage.Survived(ttl).Seconds(),
+			slowest(outage.OfSentinels, ttl), slowest(outage.OfCluster, ttl), seconds+4, seconds*1.25)
+	}
+	if !strings.Contains(string(page), table+"\n") {
+		t.Errorf("docs/setup.md needs these rows:\n%s", table)
+	}
+}
+
+func TestTheAdvisedTTLIsTheShortestThatIsApproved(t *testing.T) {
+	for _, lasts := range []time.Duration{time.Millisecond, 3 * time.Second, 4500 * time.Millisecond, 31500 * time.Millisecond, 24 * time.Hour} {
+		ttl := outage.TTLToSurvive(lasts)
+		assert.GreaterOrEqual(t, outage.Survived(ttl), lasts)
+		assert.Less(t, outage.Survived(ttl-time.Second), lasts)
+	}
+}
