@@ -40,3 +40,23 @@ func (s *tlsSessions) abandonAfter(err error) bool {
 	s.abandoned.Store(true)
 	return true
 }
+
+// tlsConfig returns the configuration for conn, with the name that its certificate must have.
+func (d *dialer) tlsConfig(conn net.Conn, at arrival) *tls.Config {
+	config, server := d.config.TLS.Clone(), at.endpoint
+	if d.address.MasterName != "" && guide.Of(&d.config).Locate == nil { // Dial has found the master.
+		server = conn.RemoteAddr().String()
+	}
+	host, _, _ := net.SplitHostPort(server)
+	config.ServerName = cmp.Or(config.ServerName, at.name, host)
+	if cache := d.sessions.cache(); cache != nil {
+		config.ClientSessionCache = cache
+	}
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			s.ServerName = cmp.Or(s.ServerName, config.ServerName) // Package tls leaves out an IP address.
+			return verify(s)
+		}
+	}
+	return config
+}

@@ -99,20 +99,3 @@ func callForeign[T any](ctx context.Context, calls *abandonedCalls, kind foreign
 	close(gaveUp)
 	return none, refusal.Transient(fmt.Errorf("%w (%v did not end with its context)", errConnectTimeout, kind))
 }
-
-// callMoved asks [Config.Moved], which must be set, and asks again beside a call that is slow. A
-// function that panics, or hangs until ctx ends, cannot tell, which counts as false.
-func (p *Pool) callMoved(ctx context.Context, server Identity, remote net.Addr) bool {
-	group := hedge.New(ctx, func(bool) {})
-	defer group.Close()
-	for started := 0; ; started++ {
-		if started < maxSlowAttempts && ctx.Err() == nil {
-			group.Start(func(ctx context.Context) (bool, error) {
-				return callForeign(ctx, &p.dialer.abandoned, foreignMoved, func() (bool, error) { return p.config.Moved(ctx, server, remote), nil }, nil)
-			})
-		}
-		if moved, err := group.Await(connectTimeouts * p.config.Timeout); !errors.Is(err, hedge.ErrPending) || !group.Running() {
-			return moved
-		}
-	}
-}

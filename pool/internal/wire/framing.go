@@ -1,111 +1,5 @@
 package pool
 
-import (
-	"bufio"
-	"bytes"
-	"errors"
-	"fmt"
-	"net"
-	"strconv"
-	"time"
-)
-
-// wire is the net.Conn below a redigo connection that this package dialled.
-//
-// It has two purposes. Any goroutine can cut the connection, so its reader needs no deadline
-// while nothing is in flight, and notices at once when the server closes it. And replies are
-// checked before redigo allocates the lengths in their headers.
-type wire struct {
-	net.Conn
-	framing framing
-	read    int           // bytes so far; used by the reader only
-	timed   bool          // a read deadline is set; used by the reader only
-	out     *bufio.Writer // after gather; used by the writer only
-	ahead   readAhead     // used by the reader only
-	taken   int           // how many of framing.replies were received; used by the reader only
-
-	beforeRead func() // may be nil; used by the reader only
-}
-
-func (w *wire) Write(p []byte) (int, error) {
-	if w.out != nil {
-		return w.out.Write(p)
-	}
-	return w.Conn.Write(p)
-}
-
-// gather makes all writes wait for flush. redigo's own buffer holds some twenty commands, and each time it is full
-// costs a system call here and one on the node. Without a wire, gather and flush do nothing.
-func (w *wire) gather() {
-	if w != nil {
-		w.out = bufio.NewWriterSize(w.Conn, 32<<10)
-	}
-}
-
-// received returns how many bytes the server has sent, or 0 without a wire.
-func (w *wire) received() int {
-	if w == nil {
-		return 0
-	}
-	return w.read
-}
-
-func (w *wire) flush() error {
-	if w == nil {
-		return nil
-	}
-	return w.out.Flush()
-}
-
-func (w *wire) Read(p []byte) (int, error) {
-	if len(w.ahead.data) > 0 {
-		n := copy(p, w.ahead.data)
-		w.ahead.data = w.ahead.data[n:]
-		return n, nil
-	}
-	if w.ahead.err != nil {
-		return 0, w.ahead.err
-	}
-	if w.beforeRead != nil {
-		w.beforeRead()
-	}
-	return w.readChecked(p)
-}
-
-func (w *wire) readChecked(p []byte) (int, error) {
-	n, err := w.Conn.Read(p)
-	w.read += n
-	if n > 0 {
-		if bad := w.framing.check(p[:n]); bad != nil {
-			return 0, bad
-		}
-	}
-	return n, err
-}
-
-// SetReadDeadline does nothing if there is no deadline to clear. redigo clears it before each reply, which is
-// expensive. The connection may support none, as those of SSH tunnels.
-func (w *wire) SetReadDeadline(t time.Time) error {
-	if t.IsZero() && !w.timed {
-		return nil
-	}
-	w.timed = !t.IsZero()
-	_ = w.Conn.SetReadDeadline(t)
-	return nil
-}
-
-// abort closes the connection at once, and discards data that was not sent: old commands should not arrive later.
-func (w *wire) abort() {
-	conn := w.Conn
-	if layered, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = layered.NetConn()
-	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // closing is what matters
-	}
-	_ = conn.Close()
-}
-
 // Limits on one reply with everything inside it: four thousand arrays of four thousand arrays would be a gigabyte.
 // The scripts return small integers and short arrays; INFO and an inspected key have a few kilobytes.
 const (
@@ -121,13 +15,6 @@ const (
 	maxClusterBulk  = 1 << 25
 	maxClusterArray = 1 << 20
 )
-
-// admitSlotMaps chooses the limits of a connection that is not in use yet.
-func (w *wire) admitSlotMaps(admit bool) {
-	if w != nil {
-		w.framing.cluster = admit
-	}
-}
 
 var errOversized = errors.New("reply larger than any that is expected here")
 
