@@ -1,35 +1,62 @@
-package pool
+package dial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/topology"
+	"github.com/redquorum/go-redlock/pool/internal/failure"
+)
 
 // membership is what the latest connection has shown of the server's cluster.
 type membership struct {
 	slots *slots.Map // nil: the server belongs to no cluster
 }
 
-// readSlotMap reads the slot map on a new link, if its server may belong to a cluster, and then
+// Cluster returns the slot map that the latest connection has shown, or nil if its server belongs to no
+// cluster. known is false until the first connection.
+func (d *Dialer) Cluster() (m *slots.Map, known bool) {
+	if last := d.membership.Load(); last != nil {
+		return last.slots, true
+	}
+	return nil, false
+}
+
+// AssumeCluster notes that the server belongs to a cluster although its INFO has not said so. The next
+// connection then asks for its slot map.
+func (d *Dialer) AssumeCluster() { d.membership.Store(&membership{slots: new(slots.Map)}) }
+
+// readSlotMap reads the slot map on a new connection, if its server may belong to a cluster, and then
 // lets the guide accept or reject the server.
-func (d *dialer) readSlotMap(ctx context.Context, l *link) (err error) {
+func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	last := d.membership.Load()
 	wasClustered := last != nil && last.slots != nil
 	var s topology.Server
-	if l.cluster || wasClustered || d.member || refusal.Of(l.identity.Err) == refusal.Forbidden || d.address.ClusterOnly() {
-		l.wire.admitSlotMaps(true)
-		if s, err = guide.AskCluster(l.do, d.address.Endpoint); err != nil {
+	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
+		o.conn.AdmitSlotMaps(true)
+		if s, err = guide.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
 			return err
 		}
 	}
-	l.cluster = l.cluster || s.Clustered
-	s.Clustered, l.nodeID = l.cluster, s.NodeID
-	l.wire.admitSlotMaps(l.cluster)
-	if err := l.admit(ctx, s); err != nil {
+	o.cluster = o.cluster || s.Clustered
+	s.Clustered, o.nodeID = o.cluster, s.NodeID
+	o.conn.AdmitSlotMaps(o.cluster)
+	if err := o.admit(ctx, s); err != nil {
 		return err
 	}
 	var now membership
-	if l.cluster {
+	if o.cluster {
 		now.slots = &s.Map
-	} else if d.address.ClusterOnly() && s.HidesMap && l.identity.Err != nil {
-		return fmt.Errorf("%w, as far as it shows without INFO and CLUSTER SLOTS: %w", errNoCluster, l.identity.Err)
-	} else if d.address.ClusterOnly() {
-		return errNoCluster // independent servers that stood in for each other would each grant the lock
+	} else if d.config.Address.ClusterOnly() && s.HidesMap && o.identity.Err != nil {
+		return fmt.Errorf("%w, as far as it shows without INFO and CLUSTER SLOTS: %w", failure.ErrNoCluster, o.identity.Err)
+	} else if d.config.Address.ClusterOnly() {
+		return failure.ErrNoCluster // Independent servers that stood in for each other would each grant the lock.
 	}
 	d.membership.Store(&now)
 	return nil
@@ -37,26 +64,28 @@ func (d *dialer) readSlotMap(ctx context.Context, l *link) (err error) {
 
 var errOtherMember = errors.New("the address leads to another member of the cluster")
 
-// expectNode cuts a new link unless it leads to the member with the id, as far as the server tells.
-func (l *link) expectNode(ctx context.Context, id string) error {
-	defer context.AfterFunc(ctx, l.cut)()
-	shown, err := guide.AskNodeID(func(command string, args ...any) (any, error) { return l.conn.DoWithTimeout(0, command, args...) })
+// expectNode cuts a new connection unless it leads to the member with the id, as far as the server tells.
+func (o *opening) expectNode(ctx context.Context, id string) error {
+	defer context.AfterFunc(ctx, o.cut)()
+	shown, err := guide.AskNodeID(func(command string, args ...any) (any, error) {
+		return redis.DoWithTimeout(o.conn.Redigo(), 0, command, args...)
+	})
 	if err == nil && shown != "" && shown != id {
 		err = errOtherMember
 	}
 	if err != nil {
-		l.cut()
+		o.cut()
 	}
 	return err
 }
 
-// admit lets the guide reject the server of a new link. The error is transient, as the address may
+// admit lets the guide reject the server of a new connection. The error is transient, as the address may
 // lead to the right server next time.
-func (l *link) admit(ctx context.Context, s topology.Server) error {
-	if l.destination.Admit == nil {
+func (o *opening) admit(ctx context.Context, s topology.Server) error {
+	if o.destination.Admit == nil {
 		return nil
 	}
-	if err := l.destination.Admit(ctx, l.shown(s, 0)); err != nil {
+	if err := o.destination.Admit(ctx, o.shown(s, 0)); err != nil {
 		return refusal.Transient(err)
 	}
 	return nil

@@ -1,8 +1,12 @@
-package pool
+package dial
 
 import (
+	"cmp"
 	"crypto/tls"
+	"net"
 	"sync/atomic"
+
+	"github.com/redquorum/go-redlock/pool/internal/failure"
 )
 
 // tlsSessions lets the connections of one pool resume TLS sessions. That spares the server a signature
@@ -34,7 +38,7 @@ func (s *tlsSessions) cache() tls.ClientSessionCache {
 // Redis with "tls-session-caching no" that asks for client certificates still issues tickets, and
 // then aborts each handshake that offers one.
 func (s *tlsSessions) abandonAfter(err error) bool {
-	if remoteAlert(err) == nil || Permanent(err) {
+	if failure.RemoteAlert(err) == nil || failure.Permanent(err) {
 		return false
 	}
 	s.abandoned.Store(true)
@@ -42,9 +46,9 @@ func (s *tlsSessions) abandonAfter(err error) bool {
 }
 
 // tlsConfig returns the configuration for conn, with the name that its certificate must have.
-func (d *dialer) tlsConfig(conn net.Conn, at arrival) *tls.Config {
+func (d *Dialer) tlsConfig(conn net.Conn, at arrival) *tls.Config {
 	config, server := d.config.TLS.Clone(), at.endpoint
-	if d.address.MasterName != "" && guide.Of(&d.config).Locate == nil { // Dial has found the master.
+	if d.config.Address.MasterName != "" && d.config.Guide.Locate == nil { // Dial has found the master.
 		server = conn.RemoteAddr().String()
 	}
 	host, _, _ := net.SplitHostPort(server)

@@ -1,7 +1,15 @@
-package pool
+package wire
 
-// Limits on one reply with everything inside it: four thousand arrays of four thousand arrays would be a gigabyte.
-// The scripts return small integers and short arrays; INFO and an inspected key have a few kilobytes.
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// Limits on one reply with everything inside it: four thousand arrays of four thousand arrays would be
+// a gigabyte. The scripts return small integers and short arrays; INFO and an inspected key have a few
+// kilobytes.
 const (
 	maxBulk  = 1 << 20 // bytes in bulk strings
 	maxArray = 1 << 12 // elements of arrays
