@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/follow"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -324,14 +324,14 @@ func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 		meanwhile func(*world, *rig)
 		err       string
 	}{
-		"a prompt grant needs none": {follow.ProofLasts / 4, func(w *world, _ *rig) { w.fake.refuse.Store(true) }, ""},
+		"a prompt grant needs none": {connpolicy.ProofLasts / 4, func(w *world, _ *rig) { w.fake.refuse.Store(true) }, ""},
 		"the server is verified":    {stall, func(*world, *rig) {}, ""},
 		"it cannot be verified":     {stall, func(w *world, _ *rig) { w.fake.refuse.Store(true) }, "connection refused"},
 		"it has begun a pause":      {stall, func(w *world, _ *rig) { w.paused.Store(true) }, "may have changed"},
 		"the proof is of a later epoch": {stall, func(w *world, r *rig) {
 			w.epoch.Add(2)
 			w.paused.Store(true)
-			time.Sleep(stall - follow.ProofLasts/2)
+			time.Sleep(stall - connpolicy.ProofLasts/2)
 			r.send(newBox(), renew())
 		}, "may have changed"},
 	} {
@@ -349,7 +349,7 @@ func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 					}
 					return "*2\r\n:0\r\n" + bulk("replid")
 				}
-				r, b := w.fake.rig(t, withFailoverGuard, withTimeout(4*stall), withSentinels(follow.Unmoved, &w.epoch)), newBox()
+				r, b := w.fake.rig(t, withFailoverGuard, withTimeout(4*stall), withSentinels(connpolicy.Unmoved, &w.epoch)), newBox()
 				id := r.send(b, acquire("key", "rival"))
 				synctest.Wait()
 				test.meanwhile(&w, r)
@@ -419,12 +419,12 @@ func TestASecondConnectionToTheSameServerTakesOneRoundTrip(t *testing.T) {
 				r.mustCall(t, renew())
 				const greeting = "AUTH app secret SELECT 3 INFO server INFO replication"
 
-				time.Sleep(2 * follow.ProofLasts)
+				time.Sleep(2 * connpolicy.ProofLasts)
 				r.mustCall(t, renew())
 				quiet()
 				require.Equal(t, []string{greeting}, *heard, "a proof")
 
-				time.Sleep(follow.LongIdle)
+				time.Sleep(connpolicy.LongIdle)
 				r.mustCall(t, renew())
 				quiet()
 				require.Len(t, *heard, 2, "it replaces the idle connection")
@@ -451,7 +451,7 @@ func TestAReplicaIsNoProofOfItsMaster(t *testing.T) {
 		}
 		r := f.rig(t, withFailoverGuard)
 		r.mustCall(t, renew())
-		time.Sleep(2 * follow.ProofLasts)
+		time.Sleep(2 * connpolicy.ProofLasts)
 		require.ErrorContains(t, r.call(t, renew()).Err, "leads to a replica")
 	})
 }
@@ -479,7 +479,7 @@ func TestACallWaitsForAProofThatIsAsSlowAsUsual(t *testing.T) {
 		require.NoError(t, err)
 		took, err = afterAPause(6 * timeout)
 		require.ErrorIs(t, err, pool.ErrTimeout)
-		require.Equal(t, follow.ConnectTimeouts*timeout, took)
+		require.Equal(t, connpolicy.ConnectTimeouts*timeout, took)
 		time.Sleep(time.Second) // for the last connection
 	})
 }
@@ -601,7 +601,7 @@ func TestAnAcquisitionThatIsFavouredUnderOverloadNeedsItsOwnProof(t *testing.T) 
 			return "*2\r\n:0\r\n" + bulk("replid")
 		}
 		r, b := f.rig(t, withFailoverGuard), newBox()
-		proofEnds := r.clock.Elapsed() + follow.ProofLasts
+		proofEnds := r.clock.Elapsed() + connpolicy.ProofLasts
 		for range 3 {
 			r.mustCall(t, renew())
 		}

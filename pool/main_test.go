@@ -24,7 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"

@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/logqueue"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/internal/asynclog"
 	"github.com/redquorum/go-redlock/redlock/leader"
 	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
@@ -130,7 +130,7 @@ func (l blockedLog) Handle(ctx context.Context, r slog.Record) error {
 
 func TestALoggerThatBlocksCostsNoLockAndDropsNoLineSilently(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
-		const losses = logqueue.Size + 10
+		const losses = asynclog.Size + 10
 		var text bytes.Buffer
 		log := blockedLog{slog.NewTextHandler(&text, nil), make(chan struct{})}
 		c := newCluster(t, 1)

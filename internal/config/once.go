@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/job"
+	"github.com/redquorum/go-redlock/internal/decide/job"
 )
 
 // Once returns the two options that make a lock that of redlock.Locker.DoOnce. The caller's own

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/guide"
-	"github.com/redquorum/go-redlock/internal/topology"
+	"github.com/redquorum/go-redlock/internal/decide/topology"
+	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -62,7 +62,7 @@ func (n *direct) confirm(m *member, now time.Duration) {
 
 // hasLeft takes the result of confirm.
 func (n *direct) hasLeft(m *member, r pool.Result) bool {
-	s, err := guide.ReadMap(r.Reply, r.Err, m.Host())
+	s, err := poolhooks.ReadMap(r.Reply, r.Err, m.Host())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -174,5 +174,5 @@ func (n *direct) examine(ctx context.Context, endpoint string) (topology.Server,
 	if err != nil {
 		return topology.Server{}, err
 	}
-	return guide.AskCluster(conn.Do, endpoint)
+	return poolhooks.AskCluster(conn.Do, endpoint)
 }

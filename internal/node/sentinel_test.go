@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 	"github.com/redquorum/go-redlock/internal/testkit/canned"
 	"github.com/redquorum/go-redlock/internal/testkit/certs"
 	"github.com/redquorum/go-redlock/pool"

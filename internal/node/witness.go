@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
-	"github.com/redquorum/go-redlock/internal/follow"
-	"github.com/redquorum/go-redlock/internal/hedge"
+	"github.com/redquorum/go-redlock/internal/base/hedge"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -83,7 +83,7 @@ func (w *witness[A]) serve() {
 		}
 		a, err := w.question()
 		if w.line = a.on; err == nil {
-			w.took.Store(int64(min(a.took, follow.SlowLimit/4))) // A witness that was frozen is not slow for good.
+			w.took.Store(int64(min(a.took, connpolicy.SlowLimit/4))) // A witness that was frozen is not slow for good.
 		}
 		for _, tell := range askers {
 			tell(a.said, err)
@@ -103,7 +103,7 @@ func (w *witness[A]) takeAskers() (askers []func(A, error)) {
 // but that of the answer.
 func (w *witness[A]) question() (a answer[A], err error) {
 	const maxLines, retryPause = 8, 500 * time.Millisecond
-	limit := max(follow.SlowLimit, 2*follow.ConnectTimeouts*w.timeout)
+	limit := max(connpolicy.SlowLimit, 2*connpolicy.ConnectTimeouts*w.timeout)
 	ctx, cancel := context.WithTimeout(w.ctx, limit)
 	defer cancel()
 	attempts := hedge.New(ctx, func(unused answer[A]) { unused.on.hangUp() })
@@ -116,7 +116,7 @@ func (w *witness[A]) question() (a answer[A], err error) {
 	}
 	for {
 		attempts.Start(w.askOnNewLine)
-		a, err = attempts.Await(max(follow.ConnectTimeouts*w.timeout, limit/maxLines))
+		a, err = attempts.Await(max(connpolicy.ConnectTimeouts*w.timeout, limit/maxLines))
 		if err != nil && !errors.Is(err, hedge.ErrPending) && attempts.Running() {
 			a, err = attempts.Await(retryPause)
 		}

@@ -1,11 +1,11 @@
-package guide
+package poolhooks
 
 import (
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
-	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // DoFunc sends a command and returns its reply.

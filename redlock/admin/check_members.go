@@ -7,23 +7,23 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
+	"github.com/redquorum/go-redlock/internal/node/survey"
 	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/roster"
-	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // crew is a node's roster, with the state of each entry. Its methods do no I/O.
 type crew struct {
-	roster.Roster
+	survey.Roster
 	node       string
 	guarded    bool
 	longestTTL time.Duration // that the guards allow; 0 without a guard
 	members    []Member      // one for each entry
 }
 
-func newCrew(name string, r roster.Roster, guarded bool) *crew {
+func newCrew(name string, r survey.Roster, guarded bool) *crew {
 	c := &crew{Roster: r, node: name, guarded: guarded}
-	roles := map[roster.Role]MemberRole{roster.AsMaster: RoleMaster, roster.AsReplica: RoleReplica, roster.AsSentinel: RoleSentinel}
+	roles := map[survey.Role]MemberRole{survey.AsMaster: RoleMaster, survey.AsReplica: RoleReplica, survey.AsSentinel: RoleSentinel}
 	for i := range r.Entries {
 		e := &r.Entries[i]
 		state, seen := c.stateOf(e)
@@ -35,7 +35,7 @@ func newCrew(name string, r roster.Roster, guarded bool) *crew {
 	return c
 }
 
-func (c *crew) stateOf(e *roster.Entry) (state MemberState, seen string) {
+func (c *crew) stateOf(e *survey.Entry) (state MemberState, seen string) {
 	leading, _ := c.Leading()
 	switch {
 	case e.Err != nil:
@@ -44,17 +44,17 @@ func (c *crew) stateOf(e *roster.Entry) (state MemberState, seen string) {
 		return MemberDisagrees, fmt.Sprintf("names %s, but %s names %s", masters(e.Names), leading.Endpoint, masters(leading.Names))
 	case isTilted(e):
 		return MemberUp, "names " + masters(e.Names) + ", but is in TILT mode"
-	case e.Role == roster.AsSentinel:
+	case e.Role == survey.AsSentinel:
 		return MemberUp, "names " + masters(e.Names)
 	case e.Info["role"] == "":
 		return MemberUnknown, "does not show its role in INFO"
-	case e.Role == roster.AsReplica && !c.replicates(e):
+	case e.Role == survey.AsReplica && !c.replicates(e):
 		return MemberDetached, "does not replicate its master"
-	case e.Role == roster.AsMaster && e.Info["role"] != "master":
+	case e.Role == survey.AsMaster && e.Info["role"] != "master":
 		return MemberDisagrees, "says that it is a replica"
 	case c.isWitness(e) && e.Vote == "":
 		return MemberUnknown, "does not show its slot map"
-	case e.Role == roster.AsReplica && c.masterOf(e) != nil:
+	case e.Role == survey.AsReplica && c.masterOf(e) != nil:
 		return MemberUp, "replicates " + c.masterOf(e).Endpoint
 	case e.Carries:
 		return MemberUp, "gets locks"
@@ -62,31 +62,31 @@ func (c *crew) stateOf(e *roster.Entry) (state MemberState, seen string) {
 	return MemberUp, "gets no locks"
 }
 
-func (c *crew) stateOfSilent(e *roster.Entry) MemberState {
+func (c *crew) stateOfSilent(e *survey.Entry) MemberState {
 	switch {
 	case e.Flagged:
 		return MemberDown
 	// Services keep their replicas on private networks, and clients never need those addresses.
-	case c.Failover == roster.Unseen, e.Unannounced, errors.Is(e.Err, roster.ErrNotAsked), refusal.IsReply(e.Err):
+	case c.Failover == survey.Unseen, e.Unannounced, errors.Is(e.Err, survey.ErrNotAsked), refusal.IsReply(e.Err):
 		return MemberUnknown
 	}
 	return MemberUnreachable
 }
 
-func (c *crew) isWitness(e *roster.Entry) bool {
-	return e.Role == roster.AsSentinel || c.Failover == roster.ByCluster
+func (c *crew) isWitness(e *survey.Entry) bool {
+	return e.Role == survey.AsSentinel || c.Failover == survey.ByCluster
 }
 
 // masterOf returns nil if the roster lacks the master of a replica.
-func (c *crew) masterOf(replica *roster.Entry) *roster.Entry {
-	if i := slices.IndexFunc(c.Entries, func(e roster.Entry) bool { return e.Role == roster.AsMaster && e.Shard == replica.Shard }); i >= 0 {
+func (c *crew) masterOf(replica *survey.Entry) *survey.Entry {
+	if i := slices.IndexFunc(c.Entries, func(e survey.Entry) bool { return e.Role == survey.AsMaster && e.Shard == replica.Shard }); i >= 0 {
 		return &c.Entries[i]
 	}
 	return nil
 }
 
 // replicates compares replication ids, because one master can have several addresses.
-func (c *crew) replicates(replica *roster.Entry) bool {
+func (c *crew) replicates(replica *survey.Entry) bool {
 	if m := c.masterOf(replica); m != nil && m.Info["master_replid"] != "" && m.Info["master_replid"] != replica.Info["master_replid"] {
 		return false
 	}
@@ -95,8 +95,8 @@ func (c *crew) replicates(replica *roster.Entry) bool {
 
 // lacksReplica reports whether an entry is a master that should have a successor, and is known to
 // have none.
-func (c *crew) lacksReplica(master *roster.Entry) bool {
-	if c.Failover == roster.Unseen || master.Role != roster.AsMaster || !master.Carries {
+func (c *crew) lacksReplica(master *survey.Entry) bool {
+	if c.Failover == survey.Unseen || master.Role != survey.AsMaster || !master.Carries {
 		return false
 	}
 	if master.Info["connected_slaves"] == "0" || c.noSentinel(hasCandidate) {
@@ -104,7 +104,7 @@ func (c *crew) lacksReplica(master *roster.Entry) bool {
 	}
 	for i := range c.Entries {
 		e, state := &c.Entries[i], c.members[i].State
-		if e.Role == roster.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !c.barred(e) && !c.suspectedByAll(e) {
+		if e.Role == survey.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !c.barred(e) && !c.suspectedByAll(e) {
 			return false
 		}
 	}
@@ -113,15 +113,15 @@ func (c *crew) lacksReplica(master *roster.Entry) bool {
 }
 
 // canLead reports whether a Sentinel reaches enough others to declare the master down and be elected.
-func canLead(o *roster.Outlook) bool { return o.Usable >= max(o.Quorum, o.Sentinels/2+1) }
+func canLead(o *survey.Outlook) bool { return o.Usable >= max(o.Quorum, o.Sentinels/2+1) }
 
-func hasCandidate(o *roster.Outlook) bool { return o.Candidates > 0 }
+func hasCandidate(o *survey.Outlook) bool { return o.Candidates > 0 }
 
-func isTilted(e *roster.Entry) bool { return e.Outlook != nil && e.Outlook.Tilted }
+func isTilted(e *survey.Entry) bool { return e.Outlook != nil && e.Outlook.Tilted }
 
 // blockedByTilt reports whether TILT mode keeps a Sentinel from starting a failover: its own, or that
 // of the others whose agreement it needs for the quorum.
-func (c *crew) blockedByTilt(o *roster.Outlook) bool {
+func (c *crew) blockedByTilt(o *survey.Outlook) bool {
 	agreeing := o.Usable
 	for i := range c.Entries {
 		// A suspected Sentinel may be missing from Usable already, and must not be subtracted twice.
@@ -133,9 +133,9 @@ func (c *crew) blockedByTilt(o *roster.Outlook) bool {
 }
 
 // possibleLeaders returns the Sentinels that are not known to be down or to watch another master.
-func (c *crew) possibleLeaders() (leaders []*roster.Entry) {
+func (c *crew) possibleLeaders() (leaders []*survey.Entry) {
 	for i := range c.Entries {
-		if e, state := &c.Entries[i], c.members[i].State; e.Role == roster.AsSentinel && state != MemberDown && state != MemberDisagrees {
+		if e, state := &c.Entries[i], c.members[i].State; e.Role == survey.AsSentinel && state != MemberDown && state != MemberDisagrees {
 			leaders = append(leaders, e)
 		}
 	}
@@ -144,23 +144,23 @@ func (c *crew) possibleLeaders() (leaders []*roster.Entry) {
 
 // noSentinel reports whether the node has Sentinels, and all of them are known to lack an ability.
 // Any one of them can lead a failover, so a Sentinel that has not told its outlook may have it.
-func (c *crew) noSentinel(able func(*roster.Outlook) bool) bool {
-	mayBeAble := func(e *roster.Entry) bool { return e.Outlook == nil || able(e.Outlook) }
-	return c.Failover == roster.BySentinels && c.Omitted == 0 && !slices.ContainsFunc(c.possibleLeaders(), mayBeAble)
+func (c *crew) noSentinel(able func(*survey.Outlook) bool) bool {
+	mayBeAble := func(e *survey.Entry) bool { return e.Outlook == nil || able(e.Outlook) }
+	return c.Failover == survey.BySentinels && c.Omitted == 0 && !slices.ContainsFunc(c.possibleLeaders(), mayBeAble)
 }
 
-func (c *crew) suspectedByAll(e *roster.Entry) bool {
+func (c *crew) suspectedByAll(e *survey.Entry) bool {
 	return len(e.SuspectedBy) > 0 && len(e.SuspectedBy) >= len(c.possibleLeaders())+c.Omitted
 }
 
 // barred reports whether a replica's settings exclude it from automatic failover.
-func (c *crew) barred(replica *roster.Entry) bool {
-	return replica.NoFailover || c.Failover == roster.BySentinels && replica.Info["slave_priority"] == "0"
+func (c *crew) barred(replica *survey.Entry) bool {
+	return replica.NoFailover || c.Failover == survey.BySentinels && replica.Info["slave_priority"] == "0"
 }
 
 // isSuccessor reports whether an entry is a replica that may be promoted to hold locks.
-func (c *crew) isSuccessor(e *roster.Entry) bool {
-	return e.Role == roster.AsReplica && e.Carries && !c.barred(e)
+func (c *crew) isSuccessor(e *survey.Entry) bool {
+	return e.Role == survey.AsReplica && e.Carries && !c.barred(e)
 }
 
 // evictingReplicas describes the replicas that could evict locks after their promotion.
@@ -196,8 +196,8 @@ func (c *crew) lacksMajority() bool {
 // A single dead Sentinel is evidence only if the URL lists as many Sentinels as remain without it.
 func (c *crew) accumulatesDeadSentinels() bool {
 	const usual = 3
-	dead := len(c.describe(func(e *roster.Entry, state MemberState) bool {
-		return e.Role == roster.AsSentinel && state == MemberDown
+	dead := len(c.describe(func(e *survey.Entry, state MemberState) bool {
+		return e.Role == survey.AsSentinel && state == MemberDown
 	}))
 	grown := c.Witnesses > max(c.Listed, usual)
 	return grown && (dead > 1 || dead == 1 && c.Witnesses-dead == c.Listed)
@@ -207,21 +207,21 @@ func (c *crew) accumulatesDeadSentinels() bool {
 // An election needs a majority of the masters with slots, and the failed master counts among them.
 func (c *crew) lacksVoters() bool {
 	const fewest = 3
-	return c.SlotOwners > 0 && c.SlotOwners < fewest && slices.ContainsFunc(c.Entries, func(e roster.Entry) bool { return c.isSuccessor(&e) })
+	return c.SlotOwners > 0 && c.SlotOwners < fewest && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
 }
 
 // uncountable reports whether this is a cluster whose members the failover guard cannot ask.
 func (c *crew) uncountable() bool {
-	undialled := func(e roster.Entry) bool { return errors.Is(e.Err, roster.ErrNotAsked) }
-	return c.Failover == roster.ByCluster && (c.Witnesses > topology.MaxVoters || slices.ContainsFunc(c.Entries, undialled))
+	undialled := func(e survey.Entry) bool { return errors.Is(e.Err, survey.ErrNotAsked) }
+	return c.Failover == survey.ByCluster && (c.Witnesses > topology.MaxVoters || slices.ContainsFunc(c.Entries, undialled))
 }
 
 // fragile reports whether the loss of one more server is known to stop the node.
 func (c *crew) fragile() bool {
-	if c.Failover == roster.Unseen || len(c.Entries) == 0 {
+	if c.Failover == survey.Unseen || len(c.Entries) == 0 {
 		return false
 	}
-	if c.lacksVoters() || c.noSentinel(func(o *roster.Outlook) bool { return canLead(o) && hasCandidate(o) && !c.blockedByTilt(o) }) {
+	if c.lacksVoters() || c.noSentinel(func(o *survey.Outlook) bool { return canLead(o) && hasCandidate(o) && !c.blockedByTilt(o) }) {
 		return true
 	}
 	majority, alive := c.Witnesses/2+1, c.Witnesses
@@ -234,7 +234,7 @@ func (c *crew) fragile() bool {
 			alive--
 		}
 	}
-	return c.guarded && c.possibleVotes() <= majority || c.Failover == roster.BySentinels && alive < max(majority, c.Quorum)
+	return c.guarded && c.possibleVotes() <= majority || c.Failover == survey.BySentinels && alive < max(majority, c.Quorum)
 }
 
 func masters(endpoints []string) string {

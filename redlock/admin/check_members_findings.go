@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/outage"
-	"github.com/redquorum/go-redlock/internal/roster"
+	"github.com/redquorum/go-redlock/internal/decide/outage"
+	"github.com/redquorum/go-redlock/internal/node/survey"
 )
 
 // takeoverSkew is by how much clocks may differ between servers that take over keys from each other.
@@ -29,7 +29,7 @@ func (c *crew) findings() (found []Finding) {
 }
 
 // describe returns a sentence about each member that matches.
-func (c *crew) describe(matches func(*roster.Entry, MemberState) bool) (sentences []string) {
+func (c *crew) describe(matches func(*survey.Entry, MemberState) bool) (sentences []string) {
 	for i, m := range c.members {
 		if matches(&c.Entries[i], m.State) {
 			sentences = append(sentences, m.String())
@@ -41,15 +41,15 @@ func (c *crew) describe(matches func(*roster.Entry, MemberState) bool) (sentence
 // orWait extends the fix for a fault that a healthy Sentinel group also shows briefly. Sentinels learn
 // of replicas, and demote an old master, by an INFO that they send only every 10 seconds.
 func (c *crew) orWait(fix string) string {
-	if c.Failover != roster.BySentinels {
+	if c.Failover != survey.BySentinels {
 		return fix
 	}
 	return fix + "; if the group has just started or failed over, check again first, because this can pass by itself within a few seconds"
 }
 
 // failsAsWitness includes one that rejects our login, since that costs its vote as well.
-func (c *crew) failsAsWitness(e *roster.Entry, state MemberState) bool {
-	return c.isWitness(e) && (e.Err != nil && !errors.Is(e.Err, roster.ErrNotAsked) || state == MemberDisagrees)
+func (c *crew) failsAsWitness(e *survey.Entry, state MemberState) bool {
+	return c.isWitness(e) && (e.Err != nil && !errors.Is(e.Err, survey.ErrNotAsked) || state == MemberDisagrees)
 }
 
 func (c *crew) witnessFinding() Finding {
@@ -63,7 +63,7 @@ func (c *crew) witnessFinding() Finding {
 			"in its configuration, because the group counts every old id as a Sentinel that is down"
 	}
 	witnesses := "Sentinels"
-	if c.Failover == roster.ByCluster {
+	if c.Failover == survey.ByCluster {
 		witnesses = "members"
 		f.Fix = "start each member, and let clients reach it and log in at its announced address or one in the URL; after removing one for good, run CLUSTER FORGET on the others"
 	}
@@ -103,8 +103,8 @@ func (c *crew) linkFinding() Finding {
 	if len(isolated) > 0 && len(c.possibleLeaders())+c.Omitted >= max(c.Quorum, c.Witnesses/2+1) {
 		seen = append(seen, sentinels(isolated)+" cannot reach enough others to lead a failover")
 	}
-	seen = append(seen, c.describe(func(e *roster.Entry, state MemberState) bool {
-		return e.Role != roster.AsReplica && state == MemberSuspected
+	seen = append(seen, c.describe(func(e *survey.Entry, state MemberState) bool {
+		return e.Role != survey.AsReplica && state == MemberSuspected
 	})...)
 	return Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "witness", Seen: few(seen, "; "),
@@ -133,8 +133,8 @@ func (c *crew) tiltFinding() Finding {
 }
 
 func (c *crew) suspectedReplicaFinding() Finding {
-	suspected := c.describe(func(e *roster.Entry, state MemberState) bool {
-		return e.Role == roster.AsReplica && state == MemberSuspected
+	suspected := c.describe(func(e *survey.Entry, state MemberState) bool {
+		return e.Role == survey.AsReplica && state == MemberSuspected
 	})
 	return Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "replica", Seen: few(suspected, "; "),
@@ -164,8 +164,8 @@ func (c *crew) successorFinding() Finding {
 
 // replicaFinding leaves out the replicas that witnessFinding or suspectedReplicaFinding names.
 func (c *crew) replicaFinding() Finding {
-	failing := c.describe(func(e *roster.Entry, state MemberState) bool {
-		return e.Role == roster.AsReplica && e.Carries && state != MemberUp && state != MemberUnknown && state != MemberSuspected && !c.failsAsWitness(e, state)
+	failing := c.describe(func(e *survey.Entry, state MemberState) bool {
+		return e.Role == survey.AsReplica && e.Carries && state != MemberUp && state != MemberUnknown && state != MemberSuspected && !c.failsAsWitness(e, state)
 	})
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "replica", Seen: few(failing, "; "),
@@ -216,7 +216,7 @@ func (c *crew) clockFinding() Finding {
 	if c.guarded {
 		f.Kind, f.Endangers = FindingDegraded, "held locks: they can expire early after a failover or the move of a slot"
 	}
-	timed := slices.DeleteFunc(slices.Clone(c.Entries), func(e roster.Entry) bool { return !e.Carries || e.Clock == roster.Reading{} })
+	timed := slices.DeleteFunc(slices.Clone(c.Entries), func(e survey.Entry) bool { return !e.Carries || e.Clock == survey.Reading{} })
 	worst := takeoverSkew
 	for _, ahead := range timed {
 		for _, behind := range timed {
@@ -239,14 +239,14 @@ func (c *crew) downAfter() (wait time.Duration) {
 
 // delayMatters reports whether witnesses can promote a replica, and a guard bounds the TTLs.
 func (c *crew) delayMatters() bool {
-	return c.longestTTL > 0 && c.Failover != roster.Unseen && slices.ContainsFunc(c.Entries, func(e roster.Entry) bool { return c.isSuccessor(&e) })
+	return c.longestTTL > 0 && c.Failover != survey.Unseen && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
 }
 
 // delayFinding reports a failover that outlasts held locks, even if their TTL is as long as the guard.
 func (c *crew) delayFinding() Finding {
 	wait := c.downAfter()
 	setting, where, failover := "down-after-milliseconds", "Sentinel", outage.OfSentinels(wait)
-	if c.Failover == roster.ByCluster {
+	if c.Failover == survey.ByCluster {
 		setting, where, failover = "cluster-node-timeout", "member", outage.OfCluster(wait)
 	}
 	f := Finding{
@@ -263,11 +263,11 @@ func (c *crew) delayFinding() Finding {
 
 // unknownFinding says what Check could not see, so that silence never passes for health.
 func (c *crew) unknownFinding() Finding {
-	unknown := c.describe(func(e *roster.Entry, state MemberState) bool {
+	unknown := c.describe(func(e *survey.Entry, state MemberState) bool {
 		return state == MemberUnknown && !c.failsAsWitness(e, state)
 	})
 	for i := range c.Entries {
-		if e := &c.Entries[i]; e.Carries && c.members[i].State == MemberUp && e.Clock == (roster.Reading{}) {
+		if e := &c.Entries[i]; e.Carries && c.members[i].State == MemberUp && e.Clock == (survey.Reading{}) {
 			unknown = append(unknown, "the clock of "+c.members[i].Addr+" is unknown")
 		}
 		if c.Entries[i].Unannounced && c.members[i].State == MemberUp {

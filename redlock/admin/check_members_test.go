@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/roster"
+	"github.com/redquorum/go-redlock/internal/node/survey"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -21,74 +21,74 @@ import (
 const master, replica, witness = 0, 1, 2
 
 // healthy returns a master and its replica. Three Sentinels or three more masters watch them.
-func healthy(overseer roster.FailoverKind) roster.Roster {
-	clock := roster.Reading{Offset: time.Hour, Margin: time.Millisecond}
-	r := roster.Roster{Failover: overseer, Entries: []roster.Entry{
+func healthy(overseer survey.FailoverKind) survey.Roster {
+	clock := survey.Reading{Offset: time.Hour, Margin: time.Millisecond}
+	r := survey.Roster{Failover: overseer, Entries: []survey.Entry{
 		{Endpoint: "m", Carries: true, Clock: clock, Info: info.Fields{"role": "master", "connected_slaves": "1", "master_replid": "x"}},
-		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: roster.AsReplica},
+		{Endpoint: "r", Carries: true, Clock: clock, Info: info.Fields{"role": "slave", "master_link_status": "up", "master_replid": "x"}, Role: survey.AsReplica},
 	}}
 	for _, name := range []string{"a", "b", "c"} {
 		switch overseer {
-		case roster.BySentinels:
-			r.Entries, r.Witnesses, r.Quorum = append(r.Entries, roster.Entry{Endpoint: name, Role: roster.AsSentinel, Vote: "m"}), 3, 2
-		case roster.ByCluster:
-			r.Entries, r.Witnesses = append(r.Entries, roster.Entry{Endpoint: name, Shard: name, Clock: clock, Info: info.Fields{"role": "master"}, Vote: "m"}), 5
+		case survey.BySentinels:
+			r.Entries, r.Witnesses, r.Quorum = append(r.Entries, survey.Entry{Endpoint: name, Role: survey.AsSentinel, Vote: "m"}), 3, 2
+		case survey.ByCluster:
+			r.Entries, r.Witnesses = append(r.Entries, survey.Entry{Endpoint: name, Shard: name, Clock: clock, Info: info.Fields{"role": "master"}, Vote: "m"}), 5
 			r.Entries[master].Vote, r.Entries[replica].Vote = "m", "m"
-		case roster.Unseen:
+		case survey.Unseen:
 		}
 	}
 	return r
 }
 
 func TestWhatARosterMeans(t *testing.T) {
-	type change func(*roster.Roster, *roster.Entry)
+	type change func(*survey.Roster, *survey.Entry)
 	silent := func(err error, flagged bool) change {
-		return func(_ *roster.Roster, e *roster.Entry) {
-			e.Err, e.Flagged, e.Info, e.Clock, e.Vote = err, flagged, nil, roster.Reading{}, ""
+		return func(_ *survey.Roster, e *survey.Entry) {
+			e.Err, e.Flagged, e.Info, e.Clock, e.Vote = err, flagged, nil, survey.Reading{}, ""
 		}
 	}
 	says := func(field, value string) change {
-		return func(_ *roster.Roster, e *roster.Entry) { e.Info[field] = value }
+		return func(_ *survey.Roster, e *survey.Entry) { e.Info[field] = value }
 	}
-	votes := func(vote string) change { return func(_ *roster.Roster, e *roster.Entry) { e.Vote = vote } }
+	votes := func(vote string) change { return func(_ *survey.Roster, e *survey.Entry) { e.Vote = vote } }
 	ahead := func(by, margin time.Duration) change {
-		return func(_ *roster.Roster, e *roster.Entry) {
-			e.Clock = roster.Reading{Offset: time.Hour + by, Margin: margin}
+		return func(_ *survey.Roster, e *survey.Entry) {
+			e.Clock = survey.Reading{Offset: time.Hour + by, Margin: margin}
 		}
 	}
 	suspectedBy := func(sentinels ...string) change {
-		return func(_ *roster.Roster, e *roster.Entry) { e.SuspectedBy = sentinels }
+		return func(_ *survey.Roster, e *survey.Entry) { e.SuspectedBy = sentinels }
 	}
 	// outlooks gives the first Sentinels of the group their outlooks. The others have not told theirs.
-	outlooks := func(each ...roster.Outlook) change {
-		return func(r *roster.Roster, _ *roster.Entry) {
+	outlooks := func(each ...survey.Outlook) change {
+		return func(r *survey.Roster, _ *survey.Entry) {
 			for i := range each {
 				r.Entries[witness+i].Outlook = &each[i]
 			}
 		}
 	}
-	ready := roster.Outlook{Sentinels: 3, Usable: 3, Quorum: 2, Candidates: 1}
+	ready := survey.Outlook{Sentinels: 3, Usable: 3, Quorum: 2, Candidates: 1}
 	isolated, empty, strict, outvoted := ready, ready, ready, ready
 	isolated.Usable, empty.Candidates, strict.Usable, strict.Quorum, outvoted.Usable, outvoted.Quorum = 1, 0, 2, 3, 1, 1
 	tilted, lenient := ready, ready
 	tilted.Tilted, lenient.Quorum = true, 1
 	lenientTilted, oneShort := lenient, ready
 	lenientTilted.Tilted, oneShort.Usable = true, 2
-	tiltedAndCutOff := func(r *roster.Roster, e *roster.Entry) {
+	tiltedAndCutOff := func(r *survey.Roster, e *survey.Entry) {
 		outlooks(tilted, oneShort, oneShort)(r, e)
 		e.SuspectedBy = []string{"b", "c"}
 	}
-	private := func(r *roster.Roster, e *roster.Entry) {
+	private := func(r *survey.Roster, e *survey.Entry) {
 		silent(io.EOF, false)(r, e)
 		e.Unannounced = true
 	}
-	unlocated := func(r *roster.Roster, e *roster.Entry) {
+	unlocated := func(r *survey.Roster, e *survey.Entry) {
 		r.Unlocated, r.Entries[replica].NoFailover, e.Info = 1, true, nil
 	}
-	dead, fine := silent(io.EOF, true), func(*roster.Roster, *roster.Entry) {}
-	const sentinels, cluster, plain = roster.BySentinels, roster.ByCluster, roster.Unseen
+	dead, fine := silent(io.EOF, true), func(*survey.Roster, *survey.Entry) {}
+	const sentinels, cluster, plain = survey.BySentinels, survey.ByCluster, survey.Unseen
 	for name, test := range map[string]struct {
-		overseer roster.FailoverKind
+		overseer survey.FailoverKind
 		guarded  bool
 		entry    int
 		change   change
@@ -98,7 +98,7 @@ func TestWhatARosterMeans(t *testing.T) {
 		"a healthy cluster":               {cluster, true, witness, fine, "up"},
 		"a dead Sentinel":                 {sentinels, false, witness, dead, "down warning:witness"},
 		"a dead Sentinel, guarded":        {sentinels, true, witness, dead, "down warning:witness fragile"},
-		"a quorum out of reach":           {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Quorum = 4 }, "up warning:witness fragile"},
+		"a quorum out of reach":           {sentinels, false, witness, func(r *survey.Roster, _ *survey.Entry) { r.Quorum = 4 }, "up warning:witness fragile"},
 		"a Sentinel behind NAT":           {sentinels, false, witness, silent(io.EOF, false), "unreachable warning:witness"},
 		"a Sentinel that rejects us":      {sentinels, false, witness, silent(redis.Error("NOAUTH"), false), "unknown warning:witness"},
 		"a stale Sentinel":                {sentinels, false, witness, votes("r"), "disagrees warning:witness"},
@@ -118,8 +118,8 @@ func TestWhatARosterMeans(t *testing.T) {
 		"in TILT mode and cut off":        {sentinels, false, witness, tiltedAndCutOff, "suspected warning:witness warning:witness"},
 		"a private, unannounced replica":  {sentinels, false, replica, private, "unknown info:members"},
 		"a replica that nobody names":     {sentinels, false, master, unlocated, "unknown info:members"},
-		"hidden Sentinels":                {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Omitted = 2 }, "up info:members"},
-		"hidden replicas":                 {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Hidden = io.EOF }, "up info:members"},
+		"hidden Sentinels":                {sentinels, false, witness, func(r *survey.Roster, _ *survey.Entry) { r.Omitted = 2 }, "up info:members"},
+		"hidden replicas":                 {sentinels, false, witness, func(r *survey.Roster, _ *survey.Entry) { r.Hidden = io.EOF }, "up info:members"},
 		"no connected replica":            {sentinels, false, master, says("connected_slaves", "0"), "up warning:replica fragile"},
 		"a demoted master":                {sentinels, false, master, says("role", "slave"), "disagrees"},
 		"a dead replica":                  {sentinels, false, replica, dead, "down warning:replica warning:replica fragile"},
@@ -136,15 +136,15 @@ func TestWhatARosterMeans(t *testing.T) {
 		"the clock of another shard":      {cluster, false, witness, ahead(time.Minute, 0), "up"},
 		"a replica that evicts":           {cluster, true, replica, says("maxmemory_policy", "allkeys-lru"), "up warning:eviction unsafe"},
 		"a replica that never evicts":     {cluster, true, replica, says("maxmemory_policy", "noeviction"), "up"},
-		"a quorum of all Sentinels":       {sentinels, false, witness, func(r *roster.Roster, _ *roster.Entry) { r.Quorum = 3 }, "up"},
-		"two masters with slots":          {cluster, true, master, func(r *roster.Roster, _ *roster.Entry) { r.SlotOwners = 2 }, "up warning:witness fragile"},
-		"three masters with slots":        {cluster, true, master, func(r *roster.Roster, _ *roster.Entry) { r.SlotOwners = 3 }, "up"},
-		"a replica with nofailover":       {cluster, true, replica, func(_ *roster.Roster, e *roster.Entry) { e.NoFailover = true }, "up warning:replica fragile"},
-		"a master that denies ASKING":     {cluster, true, witness, func(_ *roster.Roster, e *roster.Entry) { e.DeniesAsking = true }, "up warning:slots"},
+		"a quorum of all Sentinels":       {sentinels, false, witness, func(r *survey.Roster, _ *survey.Entry) { r.Quorum = 3 }, "up"},
+		"two masters with slots":          {cluster, true, master, func(r *survey.Roster, _ *survey.Entry) { r.SlotOwners = 2 }, "up warning:witness fragile"},
+		"three masters with slots":        {cluster, true, master, func(r *survey.Roster, _ *survey.Entry) { r.SlotOwners = 3 }, "up"},
+		"a replica with nofailover":       {cluster, true, replica, func(_ *survey.Roster, e *survey.Entry) { e.NoFailover = true }, "up warning:replica fragile"},
+		"a master that denies ASKING":     {cluster, true, witness, func(_ *survey.Roster, e *survey.Entry) { e.DeniesAsking = true }, "up warning:slots"},
 		"a dead member":                   {cluster, true, witness, dead, "down warning:witness"},
 		"a dead replica in a cluster":     {cluster, false, replica, dead, "down warning:witness warning:replica fragile"},
 		"a member that hides its map":     {cluster, false, witness, votes(""), "unknown info:members"},
-		"a member that cannot be dialled": {cluster, false, witness, silent(roster.ErrNotAsked, false), "unknown info:members"},
+		"a member that cannot be dialled": {cluster, false, witness, silent(survey.ErrNotAsked, false), "unknown info:members"},
 	} {
 		r := healthy(test.overseer)
 		test.change(&r, &r.Entries[test.entry])
@@ -163,20 +163,20 @@ func TestWhatARosterMeans(t *testing.T) {
 }
 
 func TestWaitingIsAdvisedForWhatASettlingGroupShows(t *testing.T) {
-	detach := func(r *roster.Roster) { r.Entries[replica].Info = info.Fields{"role": "master"} }
+	detach := func(r *survey.Roster) { r.Entries[replica].Info = info.Fields{"role": "master"} }
 	for name, test := range map[string]struct {
-		overseer roster.FailoverKind
-		change   func(*roster.Roster)
+		overseer survey.FailoverKind
+		change   func(*survey.Roster)
 		advised  bool
 	}{
-		"an old master is not demoted yet": {roster.BySentinels, detach, true},
-		"a replica has sent no INFO yet":   {roster.BySentinels, func(r *roster.Roster) { r.Entries[replica].SuspectedBy = []string{"a"} }, true},
-		"too few Sentinels are known yet":  {roster.BySentinels, func(r *roster.Roster) { r.Quorum = 4 }, true},
-		"a Sentinel has met no other yet": {roster.BySentinels, func(r *roster.Roster) {
-			r.Entries[witness].Outlook = &roster.Outlook{Sentinels: 1, Usable: 1, Quorum: 2}
+		"an old master is not demoted yet": {survey.BySentinels, detach, true},
+		"a replica has sent no INFO yet":   {survey.BySentinels, func(r *survey.Roster) { r.Entries[replica].SuspectedBy = []string{"a"} }, true},
+		"too few Sentinels are known yet":  {survey.BySentinels, func(r *survey.Roster) { r.Quorum = 4 }, true},
+		"a Sentinel has met no other yet": {survey.BySentinels, func(r *survey.Roster) {
+			r.Entries[witness].Outlook = &survey.Outlook{Sentinels: 1, Usable: 1, Quorum: 2}
 		}, true},
-		"a replica is unreachable":        {roster.BySentinels, func(r *roster.Roster) { r.Entries[replica].Err = io.EOF }, false},
-		"a cluster's replica is detached": {roster.ByCluster, detach, false},
+		"a replica is unreachable":        {survey.BySentinels, func(r *survey.Roster) { r.Entries[replica].Err = io.EOF }, false},
+		"a cluster's replica is detached": {survey.ByCluster, detach, false},
 	} {
 		r := healthy(test.overseer)
 		test.change(&r)
@@ -205,12 +205,12 @@ func TestAFixedIDIsAdvisedOnlyWhenDeadSentinelsPileUp(t *testing.T) {
 		"two of five listed ones are down":         {listed: 5, up: 3, down: 2},
 		"two unlisted ones are behind NAT":         {listed: 3, up: 3, unreachable: 2},
 	} {
-		r := healthy(roster.BySentinels)
+		r := healthy(survey.BySentinels)
 		r.Entries, r.Listed, r.Witnesses = r.Entries[:witness], test.listed, test.up+test.down+test.unreachable
 		r.Entries = slices.Concat(r.Entries,
-			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Vote: "m"}}, test.up),
-			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Err: io.EOF, Flagged: true}}, test.down),
-			slices.Repeat([]roster.Entry{{Role: roster.AsSentinel, Err: io.EOF}}, test.unreachable))
+			slices.Repeat([]survey.Entry{{Role: survey.AsSentinel, Vote: "m"}}, test.up),
+			slices.Repeat([]survey.Entry{{Role: survey.AsSentinel, Err: io.EOF, Flagged: true}}, test.down),
+			slices.Repeat([]survey.Entry{{Role: survey.AsSentinel, Err: io.EOF}}, test.unreachable))
 		_, findings, _ := admin.JudgeRoster(r, true)
 		require.Len(t, findings, 1, name)
 		assert.Contains(t, findings[0].Fix, "SENTINEL RESET", name)
@@ -219,9 +219,9 @@ func TestAFixedIDIsAdvisedOnlyWhenDeadSentinelsPileUp(t *testing.T) {
 }
 
 func TestTheFindingsOfALargeClusterStayShort(t *testing.T) {
-	r := healthy(roster.ByCluster)
+	r := healthy(survey.ByCluster)
 	for i := range 100 {
-		r.Entries = append(r.Entries, roster.Entry{Endpoint: fmt.Sprint(i), Shard: fmt.Sprint(i), Carries: true, Err: redis.Error(strings.Repeat("x", 4000))})
+		r.Entries = append(r.Entries, survey.Entry{Endpoint: fmt.Sprint(i), Shard: fmt.Sprint(i), Carries: true, Err: redis.Error(strings.Repeat("x", 4000))})
 	}
 	_, findings, _ := admin.JudgeRoster(r, false)
 	assert.Len(t, findings, 2)

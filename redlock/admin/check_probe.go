@@ -11,11 +11,11 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/lease"
 	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/node/survey"
 	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/roster"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/pool"
@@ -32,7 +32,7 @@ type server struct {
 	roundTrip    time.Duration    // the shortest
 	info         info.Fields      // fields of INFO, appendfsync and no-appendfsync-on-rewrite
 	infoInScript info.Fields      // as the trial "confirmation" has seen it
-	clock        roster.Reading
+	clock        survey.Reading
 	watches      string        // the name of a Sentinel's master, if it has only one
 	triedAt      time.Duration // when it replied to the first trial, which shows a pause
 
@@ -124,7 +124,7 @@ func (n *server) examine(ctx context.Context, channel string) {
 	for _, r := range replies {
 		n.roundTrip = min(n.roundTrip, r.Received-r.Sent)
 	}
-	n.clock = roster.ReadClock(replies[0])
+	n.clock = survey.ReadClock(replies[0])
 	n.compareRate(ctx, replies[0])
 	text, err := redis.String(replies[1].Value, replies[1].Err)
 	n.info = info.Parse(text)
@@ -163,7 +163,7 @@ func (n *server) compareRate(ctx context.Context, first pool.Reply) {
 	if err != nil {
 		return
 	}
-	if second := roster.ReadClock(again[0]); n.clock.Offset != 0 && second.Offset != 0 {
+	if second := survey.ReadClock(again[0]); n.clock.Offset != 0 && second.Offset != 0 {
 		moved := (second.Offset - n.clock.Offset).Abs() - n.clock.Margin - second.Margin
 		n.rateOff = float64(max(0, moved)) / float64(again[0].Received-first.Sent)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 

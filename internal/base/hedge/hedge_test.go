@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/hedge"
+	"github.com/redquorum/go-redlock/internal/base/hedge"
 )
 
 // after returns an attempt that ignores its context.

@@ -1,5 +1,5 @@
-// Package gate counts operations, so that Closing can refuse new ones and wait for the rest.
-package gate
+// Package shutdown counts operations, so that Closing can refuse new ones and wait for the rest.
+package shutdown
 
 import (
 	"context"

@@ -3,7 +3,7 @@ package job
 import (
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/lease"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
 )
 
 // Settings are the options of a call.

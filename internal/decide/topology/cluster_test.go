@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/slots"
-	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // at returns the endpoint that the member with a one-letter id announces.

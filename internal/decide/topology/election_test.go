@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/slots"
-	"github.com/redquorum/go-redlock/internal/topology"
 )
 
 // rosterOf returns the answer of the member self, which knows the members with the one-letter ids

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/topology"
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 )
 
 var (

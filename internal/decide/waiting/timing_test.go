@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/redquorum/go-redlock/internal/waiting"
+	"github.com/redquorum/go-redlock/internal/decide/waiting"
 )
 
 func TestRoundsAddUpTheBackoffWithoutOverflow(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/redquorum/go-redlock/internal/window"
+	"github.com/redquorum/go-redlock/internal/decide/window"
 )
 
 const (

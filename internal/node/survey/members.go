@@ -1,4 +1,4 @@
-package roster
+package survey
 
 import (
 	"cmp"
@@ -10,10 +10,10 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/secret"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -64,7 +64,7 @@ func (c Call) listMembers(ctx context.Context, p *pool.Pool, keyPrefix string) (
 	}
 	err := c.converse(ctx, p, func(conn redis.Conn) error {
 		reply, err := conn.Do("CLUSTER", "SLOTS")
-		s, err := guide.ReadMap(reply, err, p.Host())
+		s, err := poolhooks.ReadMap(reply, err, p.Host())
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 		if err := e.describer(c.Clock)(conn); err != nil {
 			return err
 		}
-		s, err := guide.AskCluster(conn.Do, e.Endpoint)
+		s, err := poolhooks.AskCluster(conn.Do, e.Endpoint)
 		switch {
 		case err != nil, s.HidesMap:
 			return err

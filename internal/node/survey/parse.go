@@ -1,4 +1,4 @@
-package roster
+package survey
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/sentinels"
+	"github.com/redquorum/go-redlock/internal/node/sentinels"
 	"github.com/redquorum/go-redlock/pool"
 )
 

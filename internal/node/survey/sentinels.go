@@ -1,4 +1,4 @@
-package roster
+package survey
 
 import (
 	"cmp"
@@ -12,10 +12,10 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/node/sentinels"
 	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/sentinels"
-	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool"
 )
 

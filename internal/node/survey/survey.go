@@ -1,6 +1,6 @@
-// Package roster asks all servers behind a node what they know of themselves and of each other, for
+// Package survey asks all servers behind a node what they know of themselves and of each other, for
 // the checks of package admin. No lock depends on it.
-package roster
+package survey
 
 import (
 	"time"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 )
 
 // Dial returns a connection in memory. Its server sends what reply returns for each command, which may be

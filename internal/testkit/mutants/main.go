@@ -30,7 +30,7 @@ import (
 
 // The packages whose tests are run, after those of the package that has the
 // bug.
-const fast = "./clock ./internal/token ./internal/scripts ./internal/follow ./internal/job ./internal/topology ./internal/testkit/sim ./pool ./redlock " +
+const fast = "./clock ./internal/token ./internal/scripts ./internal/decide/connpolicy ./internal/decide/job ./internal/decide/topology ./internal/testkit/sim ./pool ./redlock " +
 	"./redlock/admin ./internal/node ./cmd/redlock ./adapters/gocron ./adapters/redsync ./adapters/goredis"
 
 // tries is how often the tests must be red without any mutant to stop the hunt.

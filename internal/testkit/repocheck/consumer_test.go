@@ -64,7 +64,7 @@ func TestAConsumerDoesNotCompileInWhatIsForTests(t *testing.T) {
 		case path == "testing" || strings.HasPrefix(path, "testing/"):
 			assert.Fail(t, "the testing package is compiled in", path)
 		case strings.HasPrefix(path, module+"/internal/testkit/"),
-			path == module+"/internal/memconn", path == module+"/redlock/redlocktest":
+			path == module+"/internal/inmemory/memconn", path == module+"/redlock/redlocktest":
 			assert.Fail(t, "a package of ours that is no part of the library", path)
 		}
 	}

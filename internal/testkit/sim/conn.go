@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 )
 
 // A conn is a client's end of a connection to a node. There is no goroutine

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/memconn"
+	"github.com/redquorum/go-redlock/internal/inmemory/memconn"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -180,7 +180,7 @@ func (h *slowness) runNewcomer() {
 }
 
 // releaseTwo judges one release on a connection that may have been quiet, and one on a busy connection.
-// After a quiet half second, calls wait for the Sentinels: see the rules ask and hold of package follow.
+// After a quiet half second, calls wait for the Sentinels: see the rules ask and hold of package connpolicy.
 // Watched locks do not prevent that, because their checks skip a turn while a reply is outstanding.
 func (h *slowness) releaseTwo(first, second *redlock.Lock) {
 	var hold time.Duration

@@ -7,10 +7,10 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/guide"
+	"github.com/redquorum/go-redlock/internal/decide/topology"
+	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/slots"
-	"github.com/redquorum/go-redlock/internal/topology"
 	"github.com/redquorum/go-redlock/pool/internal/failure"
 )
 
@@ -33,14 +33,14 @@ func (d *Dialer) Cluster() (m *slots.Map, known bool) {
 func (d *Dialer) AssumeCluster() { d.membership.Store(&membership{slots: new(slots.Map)}) }
 
 // readSlotMap reads the slot map on a new connection, if its server may belong to a cluster, and then
-// lets the guide accept or reject the server.
+// lets the hooks accept or reject the server.
 func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	last := d.membership.Load()
 	wasClustered := last != nil && last.slots != nil
 	var s topology.Server
 	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
 		o.conn.AdmitSlotMaps(true)
-		if s, err = guide.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
+		if s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
 			return err
 		}
 	}
@@ -67,7 +67,7 @@ var errOtherMember = errors.New("the address leads to another member of the clus
 // expectNode cuts a new connection unless it leads to the member with the id, as far as the server tells.
 func (o *opening) expectNode(ctx context.Context, id string) error {
 	defer context.AfterFunc(ctx, o.cut)()
-	shown, err := guide.AskNodeID(func(command string, args ...any) (any, error) {
+	shown, err := poolhooks.AskNodeID(func(command string, args ...any) (any, error) {
 		return redis.DoWithTimeout(o.conn.Redigo(), 0, command, args...)
 	})
 	if err == nil && shown != "" && shown != id {
@@ -79,7 +79,7 @@ func (o *opening) expectNode(ctx context.Context, id string) error {
 	return err
 }
 
-// admit lets the guide reject the server of a new connection. The error is transient, as the address may
+// admit lets the hooks reject the server of a new connection. The error is transient, as the address may
 // lead to the right server next time.
 func (o *opening) admit(ctx context.Context, s topology.Server) error {
 	if o.destination.Admit == nil {

@@ -1,6 +1,6 @@
-// Package logqueue keeps a logger that blocks from holding up those who log. The default logger does
+// Package asynclog keeps a logger that blocks from holding up those who log. The default logger does
 // block, when nobody reads standard error.
-package logqueue
+package asynclog
 
 import (
 	"context"

@@ -1,5 +1,5 @@
-// Package timerqueue runs many timers on one goroutine.
-package timerqueue
+// Package timers runs many timers on one goroutine.
+package timers
 
 import (
 	"container/heap"

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/redquorum/go-redlock/internal/info"
-	"github.com/redquorum/go-redlock/internal/roster"
+	"github.com/redquorum/go-redlock/internal/node/survey"
 	"github.com/redquorum/go-redlock/pool"
 )
 
 // Roster asks the servers behind a node, beginning with via, whose INFO is shown if it has replied.
 // The roster of a lone server is empty, and costs nothing.
-func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fields) roster.Roster {
-	c := roster.Call{Clock: s.Clock, Timeout: s.Node.Timeout}
+func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fields) survey.Roster {
+	c := survey.Call{Clock: s.Clock, Timeout: s.Node.Timeout}
 	slotMap, _ := via.Cluster()
 	clustered := slotMap != nil || shown["cluster_enabled"] == "1"
 	switch n := n.(type) {
@@ -23,7 +23,7 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 		c.Open = func(endpoint string) (*pool.Pool, error) { return n.seed.Member(endpoint, nil) }
 		clustered = clustered || n.isActive()
 	default:
-		c.Open = func(string) (*pool.Pool, error) { return nil, roster.ErrNotAsked }
+		c.Open = func(string) (*pool.Pool, error) { return nil, survey.ErrNotAsked }
 	}
 	if clustered {
 		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
@@ -47,7 +47,7 @@ func (n *direct) spareSources(masters []*pool.Pool) (spares []*pool.Pool) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for range roster.MaxSources - len(masters) {
+	for range survey.MaxSources - len(masters) {
 		endpoint := n.view.Contact(func(endpoint string) bool { return taken[endpoint] })
 		if taken[endpoint] {
 			break
