@@ -229,34 +229,46 @@ func (c *crew) clockFinding() Finding {
 	return f
 }
 
-// downAfter returns the longest time for which a witness waits for a master, or 0 if none has told it.
-func (c *crew) downAfter() (wait time.Duration) {
-	for i := range c.Entries {
-		wait = max(wait, c.Entries[i].DownAfter)
-	}
-	return wait
+// A delay is how long witnesses take to replace a master.
+type delay struct {
+	setting, where string        // the witnesses' setting, and what a witness is called
+	wait           time.Duration // the longest value of that setting; 0 if no witness has told it
+	failover       time.Duration // how long a failover takes with that value
 }
 
-// delayMatters reports whether witnesses can promote a replica, and a guard bounds the TTLs.
-func (c *crew) delayMatters() bool {
-	return c.longestTTL > 0 && c.Failover != survey.Unseen && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
+// delay returns false if no witnesses can promote a replica.
+func (c *crew) delay() (d delay, ok bool) {
+	for i := range c.Entries {
+		d.wait = max(d.wait, c.Entries[i].DownAfter)
+	}
+	d.setting, d.where, d.failover = "down-after-milliseconds", "Sentinel", outage.OfSentinels(d.wait)
+	if c.Failover == survey.ByCluster {
+		d.setting, d.where, d.failover = "cluster-node-timeout", "member", outage.OfCluster(d.wait)
+	}
+	return d, c.Failover != survey.Unseen && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
+}
+
+// outlasts reports whether a failover is known to take longer than a lock with that TTL survives.
+func (d delay) outlasts(ttl time.Duration) bool {
+	return d.wait > 0 && d.failover > outage.Survived(ttl)
 }
 
 // delayFinding reports a failover that outlasts held locks, even if their TTL is as long as the guard.
 func (c *crew) delayFinding() Finding {
-	wait := c.downAfter()
-	setting, where, failover := "down-after-milliseconds", "Sentinel", outage.OfSentinels(wait)
-	if c.Failover == survey.ByCluster {
-		setting, where, failover = "cluster-node-timeout", "member", outage.OfCluster(wait)
+	d, ok := c.delay()
+	if !ok || c.longestTTL == 0 || !d.outlasts(c.longestTTL) {
+		return Finding{}
 	}
+	survived := outage.Survived(c.longestTTL)
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "failover",
+		Seen: fmt.Sprintf("with %s %d, a failover takes about %v, but with a guard of %v a held lock survives an outage of %v",
+			d.setting, d.wait.Milliseconds(), d.failover, c.longestTTL, survived),
 		Endangers: "held locks: if a master crashes or hangs, they can expire before a replica takes over",
-		Fix:       fmt.Sprintf("lower %s on each %s, or raise the TTL and the guard to %v", setting, where, outage.TTLToSurvive(failover)),
+		Fix:       fmt.Sprintf("raise the TTL and the guard to %v", outage.TTLToSurvive(d.failover)),
 	}
-	if survived := outage.Survived(c.longestTTL); c.delayMatters() && wait > 0 && failover > survived {
-		f.Seen = fmt.Sprintf("with %s %d, a failover takes about %v, but with a guard of %v a held lock survives an outage of %v",
-			setting, wait.Milliseconds(), failover, c.longestTTL, survived)
+	if survived > outage.Election { // Otherwise no setting is low enough.
+		f.Fix = fmt.Sprintf("lower %s on each %s, or %s", d.setting, d.where, f.Fix)
 	}
 	return f
 }
@@ -274,7 +286,7 @@ func (c *crew) unknownFinding() Finding {
 			unknown = append(unknown, "whether the Sentinels reach "+c.members[i].Addr+" is unknown, because it has replica-announced no")
 		}
 	}
-	if c.delayMatters() && c.downAfter() == 0 {
+	if d, ok := c.delay(); ok && c.longestTTL > 0 && d.wait == 0 {
 		unknown = slices.Insert(unknown, 0, "how long a failover takes is unknown")
 	}
 	if c.Unlocated > 0 {

@@ -520,6 +520,7 @@ func TestTheHeadlineSaysIfTheSetupCouldNotBeJudged(t *testing.T) {
 	}{
 		{&admin.Report{Findings: []admin.Finding{reached}}, admin.Verdict{Failover: "unknown"}, []string{"warning", "Locks work. They depend on a single node." + unjudged}},
 		{report(reached), admin.Verdict{FullMemory: "unknown"}, []string{"warning", "Locks work. 1 of 3 nodes may fail." + unjudged}},
+		{report(down), admin.Verdict{Restart: "unknown"}, []string{"warning", "Locks work, but only 2 of 3 nodes grant them. 0 more may fail."}},
 		{report(reached), admin.Verdict{NodeLoss: "unknown"}, []string{"ok", "Locks work. 1 of 3 nodes may fail."}},
 	} {
 		b := exporter.NewBoard()
