@@ -34,14 +34,15 @@ func TestAJobSurvivesTheOutageThatTheManualStates(t *testing.T) {
 		ttl, lasts time.Duration
 		hangs      bool
 	}
-	faults := []fault{{10 * time.Second, 4100 * time.Millisecond, true}} // The slowest failover that [outage.Election] names.
-	for _, seconds := range []time.Duration{3, 10, 15, 90} {             // Up to 15 s, the default grace is a third of the TTL.
-		ttl := seconds * time.Second
+	// The first is the slowest failover that was measured for [outage.Election].
+	faults := []fault{{10 * time.Second, 4100 * time.Millisecond, true}}
+	// Up to a TTL of 15 s, the default grace is a third of it.
+	for _, ttl := range []time.Duration{3 * time.Second, 10 * time.Second, 15 * time.Second, 90 * time.Second} {
 		faults = append(faults, fault{ttl, outage.Survived(ttl), false}, fault{ttl, outage.Survived(ttl), true})
 	}
 	for _, f := range faults {
 		r, ttl := runnerWith(t, "--ttl", f.ttl.String()), f.ttl
-		for step := range time.Duration(8) { // The worst moment is just before a renewal, which has jitter.
+		for step := range 8 { // The worst moment is just before a renewal, which has jitter.
 			synctest.Test(t, func(t *testing.T) {
 				c := redlocktest.StartPiped(t, 1)
 				locker, err := redlock.New(c.Addrs(), append(r.lockOptions(), redlock.WithDialer(c.Dial), redlock.WithFailoverGuard(ttl))...)
@@ -51,7 +52,7 @@ func TestAJobSurvivesTheOutageThatTheManualStates(t *testing.T) {
 				require.NoError(t, err)
 				held, done := keep(t.Context(), lock, r.grace, r.margin())
 				defer done()
-				time.Sleep(ttl/runRenewals - step*ttl/600)
+				time.Sleep(ttl/runRenewals - time.Duration(step)*ttl/600)
 				harness.Outage(t, c.Node(0), f.lasts, f.hangs)
 				time.Sleep(ttl)
 				require.NoError(t, context.Cause(held), "%+v", f)
