@@ -48,6 +48,10 @@ func TestRunWarnsOfEvictionOnlyOnceKeysWereEvicted(t *testing.T) {
 	assert.Regexp(t, `^[^\n]*level=WARN msg="node may evict locks[^\n]*volatile-lru[^\n]* evicted_keys=\d+\n$`, printed(run+" 2>&1 >/dev/null"))
 	assert.Equal(t, 1, strings.Count(printed("redlock -v run job -- true"), "may evict"))
 
+	// Nobody reads the pipe that is standard error, and the first writer has filled it.
+	const stalled = `cd "$0" && mkfifo full && exec 3<>full && { timeout 1 cat /dev/zero >&3; timeout 30 ` + run + ` 2>&3; }`
+	assert.Empty(t, printed("sh -c '"+stalled+"' "+t.TempDir()))
+
 	_, err = server.Do("CONFIG", "SET", "maxmemory-policy", "noeviction")
 	require.NoError(t, err)
 	assert.Empty(t, printed(run))

@@ -34,7 +34,7 @@ func TestAJobSurvivesTheOutageThatTheManualStates(t *testing.T) {
 		ttl, lasts time.Duration
 		hangs      bool
 	}
-	// The first is the slowest failover that was measured for [outage.Election].
+	// The first is the slowest failover that was measured for package outage.
 	faults := []fault{{10 * time.Second, 4100 * time.Millisecond, true}}
 	// Up to a TTL of 15 s, the default grace is a third of it.
 	for _, ttl := range []time.Duration{3 * time.Second, 10 * time.Second, 15 * time.Second, 90 * time.Second} {

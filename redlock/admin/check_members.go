@@ -173,6 +173,15 @@ func (c *crew) evictingReplicas() (sentences []string) {
 	return sentences
 }
 
+// hidesSuccessor reports whether witnesses may promote a replica whose INFO, and so whose eviction, Check
+// may not see. A service that keeps its replicas private has no witnesses, and gives them the master's settings.
+func (c *crew) hidesSuccessor() bool {
+	hidden := c.describe(func(e *survey.Entry, state MemberState) bool {
+		return c.isSuccessor(e) && state == MemberUnknown && e.Info["role"] == ""
+	})
+	return c.Failover != survey.Unseen && len(hidden) > 0
+}
+
 // possibleVotes returns how many witnesses name the leading master, or might do so.
 func (c *crew) possibleVotes() int {
 	_, votes := c.Leading()

@@ -233,7 +233,7 @@ func (c *crew) clockFinding() Finding {
 type delay struct {
 	setting, where string        // the witnesses' setting, and what a witness is called
 	wait           time.Duration // the longest value of that setting; 0 if no witness has told it
-	failover       time.Duration // how long a failover takes with that value
+	failoverWith   func(wait time.Duration) time.Duration
 }
 
 // delay returns false if no witnesses can promote a replica.
@@ -241,16 +241,18 @@ func (c *crew) delay() (d delay, ok bool) {
 	for i := range c.Entries {
 		d.wait = max(d.wait, c.Entries[i].DownAfter)
 	}
-	d.setting, d.where, d.failover = "down-after-milliseconds", "Sentinel", outage.OfSentinels(d.wait)
+	d.setting, d.where, d.failoverWith = "down-after-milliseconds", "Sentinel", outage.OfSentinels
 	if c.Failover == survey.ByCluster {
-		d.setting, d.where, d.failover = "cluster-node-timeout", "member", outage.OfCluster(d.wait)
+		d.setting, d.where, d.failoverWith = "cluster-node-timeout", "member", outage.OfCluster
 	}
 	return d, c.Failover != survey.Unseen && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
 }
 
+func (d delay) failover() time.Duration { return d.failoverWith(d.wait) }
+
 // outlasts reports whether a failover is known to take longer than a lock with that TTL survives.
 func (d delay) outlasts(ttl time.Duration) bool {
-	return d.wait > 0 && d.failover > outage.Survived(ttl)
+	return d.wait > 0 && d.failover() > outage.Survived(ttl)
 }
 
 // delayFinding reports a failover that outlasts held locks, even if their TTL is as long as the guard.
@@ -259,16 +261,15 @@ func (c *crew) delayFinding() Finding {
 	if !ok || c.longestTTL == 0 || !d.outlasts(c.longestTTL) {
 		return Finding{}
 	}
-	survived := outage.Survived(c.longestTTL)
 	f := Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "failover",
 		Seen: fmt.Sprintf("with %s %d, a failover takes about %v, but with a guard of %v a held lock survives an outage of %v",
-			d.setting, d.wait.Milliseconds(), d.failover, c.longestTTL, survived),
+			d.setting, d.wait.Milliseconds(), d.failover(), c.longestTTL, outage.Survived(c.longestTTL)),
 		Endangers: "held locks: if a master crashes or hangs, they can expire before a replica takes over",
-		Fix:       fmt.Sprintf("raise the TTL and the guard to %v", outage.TTLToSurvive(d.failover)),
+		Fix:       fmt.Sprintf("raise the TTL and the guard to %v", outage.TTLToSurvive(d.failover())),
 	}
-	if survived > outage.Election { // Otherwise no setting is low enough.
-		f.Fix = fmt.Sprintf("lower %s on each %s, or %s", d.setting, d.where, f.Fix)
+	if longest := outage.LongestSetting(d.failoverWith, c.longestTTL); longest > 0 {
+		f.Fix = fmt.Sprintf("lower %s to %d on each %s, or %s", d.setting, longest.Milliseconds(), d.where, f.Fix)
 	}
 	return f
 }
@@ -287,7 +288,7 @@ func (c *crew) unknownFinding() Finding {
 		}
 	}
 	if d, ok := c.delay(); ok && c.longestTTL > 0 && d.wait == 0 {
-		unknown = slices.Insert(unknown, 0, "how long a failover takes is unknown")
+		unknown = slices.Insert(unknown, 0, "how long a failover takes is unknown, because "+d.setting+" cannot be read")
 	}
 	if c.Unlocated > 0 {
 		unknown = append(unknown, fmt.Sprintf("the Sentinels count %d more among the replicas, with replica-announced no, which the master does not show", c.Unlocated))
