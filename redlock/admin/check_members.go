@@ -174,10 +174,10 @@ func (c *crew) evictingReplicas() (sentences []string) {
 }
 
 // hidesSuccessor reports whether witnesses may promote a replica whose INFO, and so whose eviction, Check
-// may not see. A service that keeps its replicas private has no witnesses, and gives them the master's settings.
+// cannot see. A service that keeps its replicas private has no witnesses, and gives them the master's settings.
 func (c *crew) hidesSuccessor() bool {
 	hidden := c.describe(func(e *survey.Entry, state MemberState) bool {
-		return c.isSuccessor(e) && state == MemberUnknown && e.Info["role"] == ""
+		return c.isSuccessor(e) && (state == MemberUnknown || state == MemberUnreachable) && e.Info["role"] == ""
 	})
 	return c.Failover != survey.Unseen && len(hidden) > 0
 }

@@ -550,3 +550,11 @@ func TestThePageNamesTheKeyPrefixAndTheGuardsOfBothLists(t *testing.T) {
 		}, tables(t, json.RawMessage(strings.TrimPrefix(lines.Text(), "data: ")))["settings"])
 	})
 }
+
+func TestANodeThatIsDownDoesNotExcuseOneThatHidesItsSettings(t *testing.T) {
+	previous := down
+	previous.List = admin.ListPrevious
+	for _, findings := range [][]admin.Finding{{reached, previous}, {reached, {What: "info"}, down}} {
+		assert.True(t, exporter.Unjudged(&admin.Report{Findings: findings, Verdict: admin.Verdict{FullMemory: "unknown"}}), findings)
+	}
+}
