@@ -74,3 +74,17 @@ func TestABlockedWriteIsAbandonedOnlyAfterASignal(t *testing.T) {
 		assert.Equal(t, "last words", last.String())
 	})
 }
+
+func TestTheAlarmsOfManyNodesWaitOnceForAnOutputThatNobodyReads(t *testing.T) {
+	r := runnerWith(t)
+	synctest.Test(t, func(t *testing.T) {
+		unread, stderr := io.Pipe()
+		defer unread.Close()
+		r.Root().ErrWriter = stderr
+		log, began := r.alarms(t.Context()), time.Now()
+		for range 5 {
+			log.Warn("evicted")
+		}
+		assert.Equal(t, patience, time.Since(began))
+	})
+}
