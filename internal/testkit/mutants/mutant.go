@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -66,11 +67,16 @@ func (m mutant) first(packages []string) []string {
 func (m mutant) apply(ctx context.Context, dir string) error  { return m.git(ctx, dir) }
 func (m mutant) revert(ctx context.Context, dir string) error { return m.git(ctx, dir, "--reverse") }
 
-// check returns an error if the patch lacks its explanation or does not apply to a work tree, which
-// it does not change.
+var oneSidedHunk = regexp.MustCompile(`(?m)^@@ [^@]*,0 `)
+
+// check returns an error if the patch lacks its explanation, cannot be reverted, or does not apply to a
+// work tree, which it does not change.
 func (m mutant) check(ctx context.Context, dir string) error {
 	if !strings.Contains(m.header(), "\n") {
 		return fmt.Errorf("%s: want the bug in one line, and then what it breaks", m.name)
+	}
+	if oneSidedHunk.MatchString(m.text) { // Git would put the line back at its old number, which may be anywhere by now.
+		return fmt.Errorf("%s: want a line that is replaced, and not only deleted or added", m.name)
 	}
 	return m.git(ctx, dir, "--check")
 }
