@@ -163,6 +163,10 @@ func (c *crew) isSuccessor(e *survey.Entry) bool {
 	return e.Role == survey.AsReplica && e.Carries && !c.barred(e)
 }
 
+func (c *crew) hasSuccessor() bool {
+	return slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
+}
+
 // evictingReplicas describes the replicas that could evict locks after their promotion.
 func (c *crew) evictingReplicas() (sentences []string) {
 	for i := range c.Entries {
@@ -216,7 +220,7 @@ func (c *crew) accumulatesDeadSentinels() bool {
 // An election needs a majority of the masters with slots, and the failed master counts among them.
 func (c *crew) lacksVoters() bool {
 	const fewest = 3
-	return c.SlotOwners > 0 && c.SlotOwners < fewest && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
+	return c.SlotOwners > 0 && c.SlotOwners < fewest && c.hasSuccessor()
 }
 
 // uncountable reports whether this is a cluster whose members the failover guard cannot ask.

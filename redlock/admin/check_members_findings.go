@@ -236,7 +236,7 @@ type delay struct {
 	failoverWith   func(wait time.Duration) time.Duration
 }
 
-// delay returns false if no witnesses can promote a replica.
+// delay returns how long the witnesses take to replace a master. ok is false if they can promote no replica.
 func (c *crew) delay() (d delay, ok bool) {
 	for i := range c.Entries {
 		d.wait = max(d.wait, c.Entries[i].DownAfter)
@@ -245,7 +245,7 @@ func (c *crew) delay() (d delay, ok bool) {
 	if c.Failover == survey.ByCluster {
 		d.setting, d.where, d.failoverWith = "cluster-node-timeout", "member", outage.OfCluster
 	}
-	return d, c.Failover != survey.Unseen && slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
+	return d, c.Failover != survey.Unseen && c.hasSuccessor()
 }
 
 func (d delay) failover() time.Duration { return d.failoverWith(d.wait) }
