@@ -102,7 +102,7 @@ func TestAStoppedCommandIsContinuedOnlyIfItMayGoOn(t *testing.T) {
 		limit    time.Duration
 	}{{plenty, "went on\n", time.Minute}, {0, "", 2 * time.Second}} {
 		ctx, cancel := context.WithTimeout(t.Context(), test.limit)
-		again := time.NewTicker(50 * time.Millisecond)
+		again := time.NewTicker(time.Millisecond) // Some then come just as the time runs out.
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
