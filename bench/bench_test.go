@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -18,6 +20,18 @@ func TestTheReportIsWellFormed(t *testing.T) {
 		{subject: nameRedsync, perOp: []time.Duration{8, 4, 3}, ops: 3, failures: 1},
 	}}}}
 	assert.Contains(t, rep.markdown(), "| | go-redlock | redsync, redigo |\n|---|--:|--:|\n| 1 goroutine | 0.0 µs | **4.00×** (1 of 4 failed) |\n")
+}
+
+func TestANewReportLeavesTheOtherMeasurementsOnThePage(t *testing.T) {
+	text, err := os.ReadFile("../docs/benchmarks.md")
+	require.NoError(t, err)
+	page := filepath.Join(t.TempDir(), "benchmarks.md")
+	require.NoError(t, os.WriteFile(page, text, 0o600))
+
+	require.NoError(t, keep(page, "new report\n"))
+	text, err = os.ReadFile(page)
+	require.NoError(t, err)
+	assert.Regexp(t, `(?s)^new report\n\n## Where the time goes\n.*## Two holders after an accident`, string(text))
 }
 
 // TestAHandOffIsMeasured keeps the scenes from rotting: nothing but the command plays them otherwise.

@@ -141,7 +141,22 @@ func run(ctx context.Context) (err error) {
 		progress("not kept: only a whole run is")
 		return nil
 	}
-	return os.WriteFile(filepath.Join(*docs, "benchmarks.md"), []byte(rep.markdown()), 0o644)
+	return keep(filepath.Join(*docs, "benchmarks.md"), rep.markdown())
+}
+
+// firstEditedHeading begins the part of benchmarks.md that has other measurements than this program's.
+const firstEditedHeading = "\n## Where the time goes\n"
+
+// keep replaces the report at the beginning of a page, and leaves the rest of the page as it is.
+func keep(page, report string) error {
+	text, err := os.ReadFile(page)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if _, edited, found := strings.Cut(string(text), firstEditedHeading); found {
+		report += firstEditedHeading + edited
+	}
+	return os.WriteFile(page, []byte(report), 0o644)
 }
 
 // startNodes returns the nodes and what ends them. Redis Clusters take seconds to form, so they
@@ -227,7 +242,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 	}
 	return []string{
 		"# Benchmarks", "",
-		"The last whole run of the comparison in [bench/](../bench). Written by " + how + "; do not edit.", "",
+		"The last whole run of the comparison in [bench/](../bench). Written by " + how + `, up to "Where the time goes".`, "",
 		"- " + began.UTC().Format(time.DateOnly),
 		"- " + machine,
 		"- " + strings.Join(versions, ", "), "",

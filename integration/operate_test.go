@@ -20,10 +20,10 @@ import (
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
-// rights returns those of a user in docs/setup.md.
+// rights returns those of a user in docs/reference.md.
 func rights(t *testing.T, user string) []string {
 	t.Helper()
-	text, err := os.ReadFile("../docs/setup.md")
+	text, err := os.ReadFile("../docs/reference.md")
 	require.NoError(t, err)
 	line := regexp.MustCompile(`(?m)^ +user ` + user + ` on >\w+ (.*)$`).FindSubmatch(text)
 	require.NotNil(t, line)

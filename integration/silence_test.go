@@ -63,7 +63,7 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 		require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs jq")
 		t.Skip("no jq here")
 	}
-	page, err := os.ReadFile("../docs/setup.md")
+	page, err := os.ReadFile("../docs/reference.md")
 	require.NoError(t, err)
 	line := string(regexp.MustCompile(`(?m)^redlock check --json \|.*$`).Find(page))
 	require.NotEmpty(t, line)

@@ -1,7 +1,9 @@
 // Package redlock has distributed locks on Redis. It runs on one Redis, behind Sentinels, on a
 // Redis Cluster, or on a majority of independent servers, which is the Redlock algorithm.
 //
-//	locker, err := redlock.New([]string{"localhost:6379"}, redlock.WithKeyPrefix("lock:"))
+//	locker, err := redlock.New([]string{"localhost:6379"},
+//		redlock.WithFailoverGuard(10*time.Second), // On a new server, the first lock takes 14 s.
+//		redlock.WithKeyPrefix("lock:"), redlock.WithLogger(slog.Default()))
 //	...
 //	defer locker.Close()
 //	return locker.Do(ctx, "account:42", func(ctx context.Context, _ *redlock.Lock) error {
@@ -9,10 +11,9 @@
 //		return nil
 //	})
 //
-// That program does not survive a restart or failover of Redis, which can forget the lock and grant
-// it to a second holder. For production, add [WithFailoverGuard], which pauses new locks after each
-// such event. Or use three independent servers with [WithRestartGuard], and lose one without a pause.
-// The manual has a [guide], and compares the [setups].
+// Redis can forget a lock in a restart or failover. [WithFailoverGuard] then pauses new locks, so that
+// nobody becomes a second holder. Or use three independent servers with [WithRestartGuard], and lose one
+// without a pause. The manual has a [guide], and compares the [setups].
 //
 // [Locker.Do] is the recommended way. It waits for the lock, renews it while the function runs,
 // cancels the function's context if the lock is lost, and always releases the lock. All callers run
@@ -74,8 +75,9 @@
 // # Algorithm
 //
 // An attempt draws a new random token and reads the clock. Then it asks all nodes at once to set
-// the lock's key to the token, if the key is free. The key expires after the TTL. A node that
-// hangs delays nobody. The lock is held if a quorum of ⌊N/2⌋+1 nodes grants it, for
+// the lock's key to the token, if the key is free. The key expires after the TTL. The attempt
+// waits for a node that hangs only if the other replies do not decide it, and for a node timeout at
+// most. The lock is held if a quorum of ⌊N/2⌋+1 nodes grants it, for
 //
 //	validity = TTL − time since the clock was read − (TTL × drift factor + 2 ms)
 //

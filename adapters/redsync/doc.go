@@ -12,14 +12,15 @@
 // New programs should use [github.com/redquorum/go-redlock/redlock]. It renews locks by
 // itself, notifies you when a lock is lost, and has fencing.
 //
-// The manual has the [short list] of differences from redsync v4.18.1, each with its reason. The rest
-// of this page gives the details. The tests in integration/conformance compare both libraries call by
+// The manual has the [short list] of differences from redsync v4.18.1. The rest of this page gives
+// their details and reasons. The tests in integration/conformance compare both libraries call by
 // call, and run redsync's own 14 tests of mutexes and errors with both drivers. All pass except one,
 // which expects an expired lock to be revived.
 //
 // # Clients and connections
 //
-// Locks have connections of their own: one to each node, and a second once somebody has had to
+// Locks have connections of their own. All their commands to a node share one, so that a release cannot
+// overtake its acquisition and leave a key behind. A second one opens once somebody has had to
 // wait. Instances that are made of the same pools, clients or addresses share them, so calling
 // [New] for each lock is cheap. [Redsync.Close] is new; an instance that is no longer in use closes
 // itself, and closing your client does not end it.
@@ -30,7 +31,10 @@
 //     not exclude each other.
 //   - The timeouts and retries of your client do not apply. A node has 3 s to reply, or 500 ms under
 //     the failover guard, unless you pass redlock.WithNodeTimeout. Extend and Unlock retry for three
-//     seconds if too few nodes reply. Close can take two node timeouts if a node hangs.
+//     seconds if too few nodes reply. A node that was down is used again up to a second after it is
+//     back. Close can take two node timeouts if a node hangs.
+//   - The first call connects. A call after some idle seconds verifies which server the address leads
+//     to, in order to follow a failover. Both take a few more round trips.
 //   - IdleTimeout and the test on borrow of a redigo pool do not apply, so dial with
 //     redis.DialKeepAlive(15*time.Second).
 //   - A Pool of yours with a Node method is asked again for each connection, so locks follow a new
@@ -41,10 +45,12 @@
 // Some pools do not tell how they connect: a type that wraps a go-redis client,
 // NewFailoverClusterClient, a cluster client with its own ClusterSlots, and a redigo pool that is no
 // *redis.Pool or whose connections lack ConnWithTimeout. Locks then use the pool's own connections,
-// with the limits that [redis.Through] lists. That function also adapts a Pool of your own, which
+// so they are slower than with redsync, waiters poll, and the guards are refused. [redis.Through] lists
+// the limits. That function also adapts a Pool of your own, which
 // lacks the method Node. And Through(goredis.NewPool(client)) lets the hooks of a client see the locks.
 //
-// A go-redis Ring, a nil pool, the same pool or Addr twice, and a malformed address are refused. New
+// A go-redis Ring is refused, because it moves keys when a shard fails. So is the same pool or Addr
+// twice, because a server must not vote twice, and so are a nil pool and a malformed address. New
 // logs the reason once to [slog.Default], and every operation returns it. Two databases of one server
 // count as one node, if INFO is allowed.
 //
@@ -58,11 +64,14 @@
 // # Locking
 //
 //   - A call returns as soon as its outcome is certain, so a hung node delays only Valid, and
-//     Extend of a lock that has ended. [WithFailFast] and [WithShufflePools] change nothing.
+//     Extend of a lock that has ended. These two ask every node, so that their errors are true. After
+//     split votes, a try also waits a node timeout for slow nodes. [WithFailFast] and
+//     [WithShufflePools] change nothing.
 //     ErrTaken.Nodes has the nodes that had refused by then, in the order of their numbers.
 //   - Lock is woken by a release, and also polls after each delay, which is at least a millisecond.
 //     Its last try comes when the delays are over, and the round trips that redsync's tries would have
 //     taken. If a majority fails permanently, as with a wrong password, it returns at once.
+//   - Where redsync waits for a lock of another Redis type, such as a hash, Lock fails.
 //   - A try has no time limit but the node timeout, unless you set [WithTimeoutFactor].
 //   - If the context has ended, Lock sends nothing. An error that a context causes is also the
 //     context's error and cause, so use errors.Is, also for [ErrFailed] and [ErrExtendFailed].
@@ -84,7 +93,8 @@
 //   - Under the failover guard, Extend of a mutex with [WithValue] succeeds for as long as the keys
 //     have that value, which is up to four seconds after the expiry. During a pause, it fails if
 //     they have less than that left.
-//   - Extend never shortens the TTL of the keys. Until goes by the mutex's expiry.
+//   - Extend never shortens the TTL of the keys, so that a late Extend cannot undo a newer one. Until
+//     goes by the mutex's expiry.
 //   - Unlock deletes the lock even if its context has ended. It returns true if a majority replied
 //     and nothing shows that the lock was lost before. Its *ErrTaken also matches
 //     [ErrLockAlreadyExpired] in errors.Is, so a program that ignores that error also ignores a stolen lock.
@@ -98,9 +108,9 @@
 //     locked or being locked, random letters are used instead. Cleanup and unlocking are not
 //     retried at a node that does not reply, since they could delete the next lock with that value.
 //   - These get redlock.ErrConfig: no nodes; a name that is empty, longer than 1,024 bytes or
-//     begins with "redlock:"; a value longer than 256 bytes; an expiry below 10 ms or above 366
-//     days; a drift factor outside [0, 1); a timeout factor that is not positive.
+//     begins with the reserved "redlock:"; a value longer than 256 bytes; an expiry below 10 ms or
+//     above 366 days; a drift factor outside [0, 1); a timeout factor that is not positive.
 //
 // [short list]: https://github.com/redquorum/go-redlock/blob/main/docs/migrating.md#from-redsync
-// [rights]: https://github.com/redquorum/go-redlock/blob/main/docs/setup.md#users-and-acls
+// [rights]: https://github.com/redquorum/go-redlock/blob/main/docs/reference.md#users-and-acls
 package redsync

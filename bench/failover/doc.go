@@ -5,7 +5,7 @@
 // # Exclusion
 //
 // This table shows what each accident does to mutual exclusion. It takes about a minute, and
-// docs/guarantees.md sums it up.
+// docs/benchmarks.md sums it up.
 //
 // Each cell says how many clients held one lock at the same time. An overlap lasts from the second
 // grant until the first holder knows of its loss, or until the round ends, about 18 s after the

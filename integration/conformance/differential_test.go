@@ -21,7 +21,7 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first trial")
 )
 
-// A difference is a row of the list in docs/migrating.md, by the words with which it begins.
+// A difference is an item of the list in docs/migrating.md, by the words with which it begins.
 type difference string
 
 const (
@@ -142,9 +142,10 @@ func TestTheAdapterAgreesWithRedsyncInRareTrials(t *testing.T) {
 func TestTheManualListsTheseDifferences(t *testing.T) {
 	page, err := os.ReadFile("../../docs/migrating.md")
 	require.NoError(t, err)
+	section, _, _ := strings.Cut(string(page), "## From redislock")
 	var listed, tested []difference
-	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\*`).FindAllStringSubmatch(string(page), -1) {
-		listed = append(listed, difference(row[1]))
+	for _, item := range regexp.MustCompile(`(?m)^- \*\*(.+?)\*\*`).FindAllStringSubmatch(section, -1) {
+		listed = append(listed, difference(item[1]))
 	}
 	for d := range explains {
 		tested = append(tested, d)

@@ -24,7 +24,7 @@ const (
 	tick     = 20 * time.Millisecond
 )
 
-// A kind is a row of the table of services in docs/setup.md: how to set it up, and what to expect of it.
+// A kind is a row of the table of services in docs/services.md: how to set it up, and what to expect of it.
 type kind struct {
 	name    string
 	shards  int // 1 by default
@@ -136,7 +136,7 @@ func TestTheDocumentSaysWhatIsTested(t *testing.T) {
 		}
 		tested[k.name] = r
 	}
-	text, err := os.ReadFile("../../docs/setup.md")
+	text, err := os.ReadFile("../../docs/services.md")
 	require.NoError(t, err)
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(strings.Trim(line, "| \r\n"), " | ")

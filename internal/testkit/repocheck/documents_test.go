@@ -1,6 +1,7 @@
 package repocheck_test
 
 import (
+	"fmt"
 	"go/ast"
 	"go/types"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -87,16 +89,20 @@ func headingsOf(t *testing.T, document string) []string {
 	return headings
 }
 
-// assertTarget asserts that a file exists, and has a heading of which GitHub makes the anchor.
+// anchorOf returns the anchor that GitHub makes of a heading.
+func anchorOf(heading string) string {
+	return strings.ReplaceAll(regexp.MustCompile(`[^\p{L}\p{N}_\- ]`).ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
+
+// assertTarget asserts that a file exists, and has a heading with the anchor.
 func assertTarget(t *testing.T, from, file, anchor string) {
 	t.Helper()
 	if _, err := os.Stat(file); !assert.NoError(t, err, from) || anchor == "" {
 		return
 	}
-	unwanted := regexp.MustCompile(`[^\p{L}\p{N}_\- ]`)
 	var anchors []string
 	for _, heading := range headingsOf(t, file) {
-		anchors = append(anchors, strings.ReplaceAll(unwanted.ReplaceAllString(strings.ToLower(heading), ""), " ", "-"))
+		anchors = append(anchors, anchorOf(heading))
 	}
 	assert.Contains(t, anchors, anchor, "%s links to %s", from, file)
 }
@@ -114,6 +120,30 @@ func TestTheLinksInTheDocumentsLeadSomewhere(t *testing.T) {
 				assertTarget(t, name, filepath.Join(filepath.Dir(name), filepath.FromSlash(file)), anchor)
 			}
 		}
+	}
+}
+
+func TestThePromisesCiteTheirExceptionsByTheRightNumbers(t *testing.T) {
+	exceptions, err := os.ReadFile(filepath.Join(root(t), "docs", "exceptions.md"))
+	require.NoError(t, err)
+	numbers := make(map[string]string) // by the section's anchor
+	last := 0
+	for section := range strings.SplitSeq(string(exceptions), "\n## ") {
+		first := last + 1
+		for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(section, -1) {
+			last++
+			require.Equal(t, strconv.Itoa(last), row[1], "the rows are numbered in order")
+		}
+		heading, _, _ := strings.Cut(section, "\n")
+		numbers[anchorOf(heading)] = fmt.Sprintf("%d to %d", first, last)
+	}
+
+	promises, err := os.ReadFile(filepath.Join(root(t), "docs", "guarantees.md"))
+	require.NoError(t, err)
+	links := regexp.MustCompile(`\[[Ee]xceptions ([^]]+)\]\(exceptions.md#([^)]+)\)`).FindAllStringSubmatch(string(promises), -1)
+	require.NotEmpty(t, links)
+	for _, link := range links {
+		assert.Equal(t, numbers[link[2]], link[1], link[0])
 	}
 }
 
@@ -139,14 +169,18 @@ func TestTheLinksOfReleasesStillLeadSomewhere(t *testing.T) {
 		"addresses.md":       {""},
 		"migrating-nodes.md": {""},
 		"operations.md":      {"setting-up-nodes", "what-check-finds", "sizing-and-scaling-out", "changing-the-nodes-or-the-key-prefix"},
-		"setup.md":           {"sentinels", "setups-and-guards", "the-guard-on-a-cluster", "users-and-acls"},
-		"guarantees.md":      {"assumptions"},
+		"setup.md":           {"sentinels", "setups-and-guards", "the-guard-on-a-cluster", "users-and-acls", "managed-services-and-proxies"},
+		"guarantees.md":      {"assumptions", "15-of-simultaneous-tries-one-wins"},
+		"design.md":          {"connections"},
+		"guide.md":           {""},
+		"command.md":         {""},
+		"benchmarks.md":      {""},
 		"migrating.md":       {"from-redsync"},
 		"alerts.md": {
 			"alert-redlock-node-down", "alert-redlock-node-errors", "alert-redlock-node-unfit",
 			"alert-redlock-quorum-margin-zero", "alert-redlock-no-quorum", "alert-redlock-locks-forgotten",
 			"alert-redlock-locks-expired", "alert-redlock-renewals-failing", "alert-redlock-validity-low",
-			"alert-redlock-cleanups-piling", "alert-redlock-waits-long",
+			"alert-redlock-cleanups-piling", "alert-redlock-waits-long", "alert-redlock-lists-differ",
 		},
 	} {
 		for _, anchor := range anchors {

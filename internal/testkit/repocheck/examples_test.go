@@ -45,23 +45,15 @@ func outputOf(t *testing.T, executable string) string {
 	return string(out)
 }
 
-func TestTheFirstProgramOfTheREADMETakesALockWithoutAPause(t *testing.T) {
+func TestTheProgramOfTheREADMETakesALockOnANewServer(t *testing.T) {
 	t.Parallel()
-	out := outputOf(t, build(t, programsIn(t, "README.md")[0], redlocktest.Start(t, 1).Addrs()))
-	assert.Regexp(t, `^[\d/: ]+holding the lock\n$`, out)
-}
-
-// A new user has just started the servers, so the restart guard is still on.
-func TestTheProgramOfTheREADMETakesALockOnTwoOfThreeNewNodes(t *testing.T) {
+	programs := programsIn(t, "README.md")
+	require.Len(t, programs, 1, "readers copy the first program that they see")
+	program := build(t, programs[0], redlocktest.Start(t, 1).Addrs())
 	if testing.Short() {
-		t.Skip("the program waits out the guard's pause")
+		t.Skip("the program builds, but running it waits out the guard's pause")
 	}
-	t.Parallel()
-	nodes := redlocktest.Start(t, 3)
-	program := build(t, programsIn(t, "README.md")[1], nodes.Addrs())
-	nodes.Node(0).Stop()
-	require.NoError(t, nodes.Node(1).RestartEmpty())
-	assert.Contains(t, outputOf(t, program), "holding the lock")
+	assert.Regexp(t, `(?s)pause.*holding the lock\n$`, outputOf(t, program))
 }
 
 // unindented returns the lines of some code without their indentation, empty
@@ -94,6 +86,9 @@ func TestTheCodeInTheDocumentsRuns(t *testing.T) {
 		require.NoError(t, err)
 		found := 0
 		for _, path := range paths {
+			if filepath.Base(path) == "setup.md" {
+				continue // The integration tests build its recipes from the page itself.
+			}
 			text, err := os.ReadFile(path)
 			require.NoError(t, err)
 			for _, match := range regexp.MustCompile(code).FindAllStringSubmatch(string(text), -1) {

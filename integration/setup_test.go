@@ -1,0 +1,194 @@
+//go:build linux
+
+// This file needs Linux because only there does SSL_CERT_FILE make a program trust the test's authority.
+
+package integration_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/certs"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+)
+
+// A recipe is a section of docs/setup.md.
+type recipe struct {
+	t      *testing.T
+	dir    string
+	blocks map[string][]string // The key is a code block's language.
+	local  *strings.Replacer   // It puts the test's addresses in place of the page's.
+}
+
+// A verdict is that of "redlock check --json".
+type verdict struct {
+	NodeLoss   string `json:"node_loss"`
+	Restart    string `json:"restart"`
+	Failover   string `json:"failover"`
+	Flush      string `json:"flush"`
+	FullMemory string `json:"full_memory"`
+}
+
+func TestTheRecipeForOneRedisWorks(t *testing.T) {
+	t.Parallel()
+	r := readRecipe(t, "One Redis")
+	authority, err := certs.New("127.0.0.1")
+	require.NoError(t, err)
+	for name, pem := range authority.Files {
+		require.NoError(t, os.WriteFile(filepath.Join(r.dir, name), pem, 0o600))
+	}
+	server, err := servers.For(t).ServerBy(func(port int, dir string) string {
+		// A hosted server has TLS and a password, and evicts keys until the recipe turns that off.
+		return fmt.Sprintf("bind 127.0.0.1\nport 0\ntls-port %d\ndir %q\ntls-cert-file %q\ntls-key-file %q\ntls-auth-clients no\n"+
+			"requirepass PASSWORD\nmaxmemory 100mb\nmaxmemory-policy volatile-lru\n%s",
+			port, dir, filepath.Join(r.dir, certs.CertFile), filepath.Join(r.dir, certs.KeyFile), r.blocks["conf"][0])
+	}, redis.DialUseTLS(true), redis.DialTLSConfig(authority.Client), redis.DialPassword("PASSWORD"))
+	require.NoError(t, err)
+	r.local = strings.NewReplacer("redis.example.com:6379", server.Addr())
+
+	r.follow(verdict{NodeLoss: "no", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+	printed, err := r.shell("redlock check")
+	require.NoError(t, err, printed)
+	sample := readRecipe(t, "Verifying a setup").blocks[""][0]
+	assert.Equal(t, shapeOf(r.local.Replace(sample)), shapeOf(printed))
+}
+
+func TestTheRecipeForSentinelsWorks(t *testing.T) {
+	t.Parallel()
+	r, lab := readRecipe(t, "Sentinels"), servers.For(t)
+	master, err := lab.Server(r.settings()...)
+	require.NoError(t, err)
+	for range 2 {
+		_, err := lab.Replica(master, r.settings()...)
+		require.NoError(t, err)
+	}
+	// The lab writes the line that names the master.
+	const monitor = "sentinel monitor mymaster 10.0.0.1 6379 2\n"
+	require.Contains(t, r.blocks["conf"][1], monitor)
+	settings := strings.Split(strings.Replace(r.blocks["conf"][1], monitor, "", 1), "\n")
+	sentinels := make([]*servers.Server, 3)
+	for i := range sentinels {
+		sentinels[i], err = lab.Sentinel("mymaster", master.Addr(), 2, settings...)
+		require.NoError(t, err)
+	}
+	r.local = numbered("sentinel", servers.Addrs(sentinels))
+
+	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+}
+
+func TestTheRecipeForAClusterWorks(t *testing.T) {
+	t.Parallel()
+	r := readRecipe(t, "Redis Cluster")
+	cluster, err := servers.For(t).Cluster(3, 1, r.settings()...)
+	require.NoError(t, err)
+	r.local = numbered("member", cluster.Addrs())
+
+	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+}
+
+func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
+	t.Parallel()
+	r, lab := readRecipe(t, "Three independent servers"), servers.For(t)
+	three := make([]*servers.Server, 3)
+	for i := range three {
+		var err error
+		three[i], err = lab.Server(r.settings()...)
+		require.NoError(t, err)
+	}
+	r.local = numbered("redis", servers.Addrs(three))
+
+	r.follow(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
+	require.NoError(t, three[0].Kill())
+	require.NoError(t, three[1].Restart())
+	out, err := r.shell("./program")
+	require.NoError(t, err, out)
+}
+
+// numbered replaces the host names host1 to host3.
+func numbered(host string, addrs []string) *strings.Replacer {
+	return strings.NewReplacer(host+"1", addrs[0], host+"2", addrs[1], host+"3", addrs[2])
+}
+
+func readRecipe(t *testing.T, heading string) *recipe {
+	t.Helper()
+	page, err := os.ReadFile("../docs/setup.md")
+	require.NoError(t, err)
+	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
+	require.True(t, found, heading)
+	section, _, _ = strings.Cut(section, "\n## ")
+	r := &recipe{t: t, dir: t.TempDir(), blocks: map[string][]string{}}
+	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
+		r.blocks[match[1]] = append(r.blocks[match[1]], match[2])
+	}
+	return r
+}
+
+// settings returns the lines of the recipe's redis.conf.
+func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0], "\n") }
+
+// follow runs the recipe's program on its new servers, and then checks them with its variables.
+func (r *recipe) follow(want verdict) {
+	t := r.t
+	for _, option := range regexp.MustCompile(`With(TTL|Failover|Restart)\w*\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1) {
+		assert.Regexp(t, `REDLOCK_`+strings.ToUpper(option[1])+`\w*=`+option[2]+`s `, r.blocks["sh"][0])
+	}
+	r.buildProgram()
+	out, err := r.shell("./program")
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "account:42: held by", "the command sees the program's lock")
+
+	// New Sentinels need some seconds to find each other, and a busy machine can cause a passing warning.
+	var report struct {
+		Verdict verdict `json:"verdict"`
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		out, err := r.shell("redlock check --strict --json")
+		require.NoError(c, err, out)
+		require.NoError(c, json.Unmarshal([]byte(out), &report))
+		assert.Equal(c, want, report.Verdict)
+	}, 2*eventually, time.Second)
+}
+
+// buildProgram builds the README's program with the recipe's Locker. Its work is to inspect its own lock.
+func (r *recipe) buildProgram() {
+	readme, err := os.ReadFile("../README.md")
+	require.NoError(r.t, err)
+	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(string(readme))
+	require.NotNil(r.t, parts, "the README has no program")
+	source := strings.Replace(parts[1], `"log/slog"`, `"os/exec"`, 1) + r.local.Replace(r.blocks["go"][0]) + parts[2] + `
+		out, err := exec.Command("redlock", "inspect", "account:42").CombinedOutput()
+		log.Printf("%s", out)
+		return err` + parts[3]
+	program := filepath.Join(r.dir, "program")
+	require.NoError(r.t, os.WriteFile(program+".go", []byte(source), 0o600))
+	out, err := exec.CommandContext(r.t.Context(), "go", "build", "-C", "..", "-o", program, program+".go").CombinedOutput()
+	require.NoError(r.t, err, string(out))
+}
+
+// shell runs a line after the recipe's exports.
+func (r *recipe) shell(line string) (output string, err error) {
+	path, err := command()
+	if err != nil {
+		return "", err
+	}
+	exports := strings.TrimSuffix(r.local.Replace(r.blocks["sh"][0]), "redlock check\n")
+	shell := exec.CommandContext(r.t.Context(), "bash", "-e", "-c", exports+line)
+	shell.Dir = r.dir
+	shell.Env = []string{
+		"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"), "SSL_CERT_FILE=" + filepath.Join(r.dir, certs.CAFile),
+		"REDLOCK_NODE_TIMEOUT=3s", // The machine may be busy.
+	}
+	out, err := shell.CombinedOutput()
+	return string(out), err
+}
