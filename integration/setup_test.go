@@ -58,10 +58,12 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	r.local = strings.NewReplacer("redis.example.com:6379", server.Addr())
 
 	r.follow(verdict{NodeLoss: "no", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
-	printed, err := r.shell("redlock check")
-	require.NoError(t, err, printed)
-	sample := readRecipe(t, "Verifying a setup").blocks[""][0]
-	assert.Equal(t, shapeOf(r.local.Replace(sample)), shapeOf(printed))
+	sample := r.local.Replace(readRecipe(t, "Verifying a setup").blocks[""][0])
+	assert.EventuallyWithT(t, func(c *assert.CollectT) {
+		printed, err := r.shell("redlock check")
+		require.NoError(c, err, printed)
+		assert.Equal(c, shapeOf(sample), shapeOf(printed))
+	}, eventually, time.Second)
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
@@ -140,7 +142,9 @@ func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0],
 // follow runs the recipe's program on its new servers, and then checks them with its variables.
 func (r *recipe) follow(want verdict) {
 	t := r.t
-	for _, option := range regexp.MustCompile(`With(TTL|Failover|Restart)\w*\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1) {
+	options := regexp.MustCompile(`With(TTL|Failover|Restart)\w*\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1)
+	require.Len(t, options, 2, "a recipe sets the TTL and a guard")
+	for _, option := range options {
 		assert.Regexp(t, `REDLOCK_`+strings.ToUpper(option[1])+`\w*=`+option[2]+`s `, r.blocks["sh"][0])
 	}
 	r.buildProgram()

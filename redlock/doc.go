@@ -76,8 +76,8 @@
 //
 // An attempt draws a new random token and reads the clock. Then it asks all nodes at once to set
 // the lock's key to the token, if the key is free. The key expires after the TTL. The attempt
-// waits for a node that hangs only if the other replies do not decide it, and for a node timeout at
-// most. The lock is held if a quorum of ⌊N/2⌋+1 nodes grants it, for
+// waits for a node that hangs only if the other replies do not decide it ([WithNodeTimeout]).
+// The lock is held if a quorum of ⌊N/2⌋+1 nodes grants it, for
 //
 //	validity = TTL − time since the clock was read − (TTL × drift factor + 2 ms)
 //

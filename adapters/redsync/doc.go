@@ -45,8 +45,7 @@
 // Some pools do not tell how they connect: a type that wraps a go-redis client,
 // NewFailoverClusterClient, a cluster client with its own ClusterSlots, and a redigo pool that is no
 // *redis.Pool or whose connections lack ConnWithTimeout. Locks then use the pool's own connections,
-// so they are slower than with redsync, waiters poll, and the guards are refused. [redis.Through] lists
-// the limits. That function also adapts a Pool of your own, which
+// with the limits that [redis.Through] lists. That function also adapts a Pool of your own, which
 // lacks the method Node. And Through(goredis.NewPool(client)) lets the hooks of a client see the locks.
 //
 // A go-redis Ring is refused, because it moves keys when a shard fails. So is the same pool or Addr
@@ -71,7 +70,6 @@
 //   - Lock is woken by a release, and also polls after each delay, which is at least a millisecond.
 //     Its last try comes when the delays are over, and the round trips that redsync's tries would have
 //     taken. If a majority fails permanently, as with a wrong password, it returns at once.
-//   - Where redsync waits for a lock of another Redis type, such as a hash, Lock fails.
 //   - A try has no time limit but the node timeout, unless you set [WithTimeoutFactor].
 //   - If the context has ended, Lock sends nothing. An error that a context causes is also the
 //     context's error and cause, so use errors.Is, also for [ErrFailed] and [ErrExtendFailed].
