@@ -29,6 +29,7 @@ type conn struct {
 	outbound time.Time // when the last packet from it arrives
 	channels map[string]bool
 	backlog  [][]string // a command that a [Mishap] delays, and those behind it
+	listens  bool       // SUBSCRIBE has been written, whether or not it has arrived
 	lost     bool       // what is sent to the node does not arrive any more
 	silent   bool       // what the node answers does not arrive any more
 
@@ -87,6 +88,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		}
 		w.commands = append(w.commands, command)
 		c.parsing = rest
+		c.listens = c.listens || command[0] == "SUBSCRIBE"
 		if n.Written != nil {
 			if script, keys, args := scriptCall(command); script != nil {
 				n.Written(n.number, c.client, script, keys, args)

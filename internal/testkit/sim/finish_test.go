@@ -182,6 +182,12 @@ func (w *world) handOver(r *rand.Rand) {
 			}
 		})
 	}
+	// The last fault can leave a subscription dead for longer than settled, because only a missing reply to
+	// its next ping shows that. Then the wake-up is lost.
+	if w.cluster.HasDeadSubscription(taker.number) {
+		bound = recheck
+		w.count("waited with a dead subscription")
+	}
 	seldom := w.role(r, redlock.WithTTL(w.within(time.Minute)), redlock.WithRetryDelay(10*time.Second, 10*time.Second))
 	var both sync.WaitGroup
 	both.Go(func() {
