@@ -43,7 +43,7 @@
 //
 //   - [WithTTL], 10 s: how long a lock outlives a holder that crashed
 //   - [WithMaxWait], unlimited: how long to wait for the lock; 0: make one attempt
-//   - [WithWaitForGuard], off: a pause of a guard does not use up the wait
+//   - [WithWaitForGuard], off: wait out a pause of a guard, unless the lock was found held
 //   - [WithLongWindow], off: the window of DoOnce may be longer than a guard
 //   - [WithMinHold], 0: how long to keep others out, even after an early release
 //   - [WithMaxHold], unlimited: how long a lock can be held before it counts as lost
