@@ -96,6 +96,17 @@ func TestAReplyLaterThanTheTTLIsNoLock(t *testing.T) {
 	})
 }
 
+func TestAnAttemptThatOutlastsTheMaximumHoldSaysSo(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		c.Node(0).SetReplyDelay(40 * time.Millisecond)
+		_, err := l.TryAcquire(t.Context(), job, redlock.WithMaxHold(30*time.Millisecond))
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "too little of the maximum hold was left")
+	})
+}
+
 // starvedContext delays its caller at each wait, as a lack of CPU does.
 type starvedContext struct{ context.Context } //nolint:containedctx // It is a context.
 

@@ -299,7 +299,7 @@ func (w *world) failed(p *process, err error, c call) {
 
 // tooLate says that it was the time that ran out.
 func tooLate(err error) bool {
-	return strings.Contains(err.Error(), "too late") || strings.Contains(err.Error(), "was left before")
+	return strings.Contains(err.Error(), "too late") || strings.Contains(err.Error(), "too little of the")
 }
 
 // grantedLocked reports whether a quorum has granted the names to the process since then.
