@@ -28,7 +28,7 @@ func TestANewReportLeavesTheOtherMeasurementsOnThePage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "benchmarks.md")
 	require.NoError(t, os.WriteFile(page, text, 0o600))
 
-	require.NoError(t, keep(page, "new report\n"))
+	require.NoError(t, replaceReport(page, "new report\n"))
 	text, err = os.ReadFile(page)
 	require.NoError(t, err)
 	assert.Regexp(t, `(?s)^new report\n\n## Where the time goes\n.*## Two holders after an accident`, string(text))

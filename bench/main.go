@@ -141,14 +141,14 @@ func run(ctx context.Context) (err error) {
 		progress("not kept: only a whole run is")
 		return nil
 	}
-	return keep(filepath.Join(*docs, "benchmarks.md"), rep.markdown())
+	return replaceReport(filepath.Join(*docs, "benchmarks.md"), rep.markdown())
 }
 
 // firstEditedHeading begins the part of benchmarks.md that has other measurements than this program's.
 const firstEditedHeading = "\n## Where the time goes\n"
 
-// keep replaces the report at the beginning of a page, and leaves the rest of the page as it is.
-func keep(page, report string) error {
+// replaceReport replaces the report at the beginning of a page, and leaves the rest of the page as it is.
+func replaceReport(page, report string) error {
 	text, err := os.ReadFile(page)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
