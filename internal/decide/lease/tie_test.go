@@ -26,3 +26,16 @@ func TestAnOutrankedAttemptConcedesWhileItsRivalHasRoundsLeft(t *testing.T) {
 	assert.Positive(t, rounds(lease.Higher), "it gives the lower rival a chance to concede")
 	assert.Less(t, rounds(lease.Higher)+1, rounds(lease.Lower))
 }
+
+// A holder will not concede, even if its token happens to rank below the attempt's.
+func TestAnAttemptConcedesToALowerTokenThatHasAQuorum(t *testing.T) {
+	hopeful := func(second string) bool {
+		tie := lease.Tie{
+			Lists: lease.Lists{Current: lease.First(3)}, Granted: 1 << 0, Prompt: lease.First(3),
+			Rivals: []lease.Rival{{Node: 1, ID: "first", Rank: lease.Lower}, {Node: 2, ID: second, Rank: lease.Lower}},
+		}
+		return tie.Hopeful()
+	}
+	assert.True(t, hopeful("second"), "two rivals with one node each")
+	assert.False(t, hopeful("first"), "one holder with two nodes")
+}
