@@ -21,7 +21,7 @@ import (
 const aboutHeld = `A process with GOMAXPROCS=1 holds and renews the locks, with a TTL of 10 s, and is watched for %v. redsync on rueidis has a
 goroutine for each lock, which extends it after each third of the TTL; their phases are random. Memory is the growth of the live heap and
 the stacks. CPU is a share of one core, summed over the nodes. In the last rows the process may run for only that part of every %v, as under
-the CPU limit of a container.`
+the CPU limit of a container. How many locks it then keeps varies severalfold between runs.`
 
 // quotaPeriod is the one that Linux has for the CPU limits of containers.
 const quotaPeriod = 100 * time.Millisecond
