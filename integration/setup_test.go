@@ -174,10 +174,7 @@ func (r *recipe) buildProgram() {
 		out, err := exec.Command("redlock", "inspect", "account:42").CombinedOutput()
 		log.Printf("%s", out)
 		return err` + parts[3]
-	program := filepath.Join(r.dir, "program")
-	require.NoError(r.t, os.WriteFile(program+".go", []byte(source), 0o600))
-	out, err := exec.CommandContext(r.t.Context(), "go", "build", "-C", "..", "-o", program, program+".go").CombinedOutput()
-	require.NoError(r.t, err, string(out))
+	compile(r.t, source, filepath.Join(r.dir, "program"))
 }
 
 // shell runs a line after the recipe's exports.
