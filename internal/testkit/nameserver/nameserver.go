@@ -31,7 +31,7 @@ func Stuck(t *testing.T) {
 			return nil, net.ErrClosed
 		}
 		client, server := net.Pipe()
-		go answer(server)
+		go answer(server, func() {})
 		return client, nil
 	}}
 	lost := func() context.Context { return context.WithValue(t.Context(), lostKey{}, new(atomic.Bool)) }
@@ -46,8 +46,22 @@ func Stuck(t *testing.T) {
 	})
 }
 
-// answer replies to one query in the format of DNS over TCP (RFC 1035, section 4).
-func answer(conn net.Conn) {
+// IPv4Only makes [net.DefaultResolver] answer queries for IPv4 addresses, and fails the test at any other
+// query. The test must not run beside others.
+func IPv4Only(t *testing.T) {
+	t.Helper()
+	original := net.DefaultResolver
+	t.Cleanup(func() { net.DefaultResolver = original })
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go answer(server, func() { t.Error("a query asks for more than IPv4 addresses") })
+		return client, nil
+	}}
+}
+
+// answer replies to one query in the format of DNS over TCP (RFC 1035, section 4). It first calls
+// otherType unless the query is for IPv4 addresses.
+func answer(conn net.Conn, otherType func()) {
 	defer func() { _ = conn.Close() }()
 	var length uint16
 	if binary.Read(conn, binary.BigEndian, &length) != nil {
@@ -64,6 +78,8 @@ func answer(conn net.Conn) {
 	if binary.BigEndian.Uint16(query[nameEnd:]) == typeA {
 		reply[7] = 1 // the number of answers
 		reply = append(reply, "\xc0\x0c\x00\x01\x00\x01\x00\x00\x00\x00\x00\x04\x7f\x00\x00\x01"...)
+	} else {
+		otherType()
 	}
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)) //nolint:gosec // A reply is short.
 }
