@@ -13,6 +13,7 @@ jobs:
       matrix:
         target:
           - test REDLOCK_TEST_SEED= REDLOCK_TEST_HISTORIES=all
+          - test-newest GOTOOLCHAIN=auto # a dependency may need a newer Go
           - explore
           - soak
           - fuzz FUZZTIME=1000000x

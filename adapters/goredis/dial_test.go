@@ -6,8 +6,12 @@ import (
 	"crypto/x509"
 	"io"
 	"log"
+	"net"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -15,6 +19,7 @@ import (
 
 	"github.com/redquorum/go-redlock/adapters/goredis"
 	"github.com/redquorum/go-redlock/internal/testkit/nameserver"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestTheDefaultDialerDoesNotWaitForALookupThatHangs(t *testing.T) {
@@ -63,4 +68,24 @@ func TestADialerOfGoRedisKeepsItsOwnTLSSettings(t *testing.T) {
 	_, err = l.Acquire(greeted, "job")
 	require.NoError(t, l.Close())
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+// If the first lookup of a process is made inside a bubble, the next one outside is fatal, so the test needs
+// a new process. go-redis looks names up since v9.23, which make test-newest selects.
+func TestTheAdapterLooksNoNameUpInsideABubble(t *testing.T) {
+	if os.Getenv("GOREDIS_TEST_CHILD") == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "GOREDIS_TEST_CHILD=1")
+		out, err := child.CombinedOutput()
+		require.NoError(t, err, "%.500s", out)
+		return
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := redlocktest.StartPiped(t, 1)
+		client := redis.NewClient(&redis.Options{Addr: c.NumericAddrs()[0], Dialer: c.Dial})
+		defer client.Close()
+		requireLock(t, []redis.UniversalClient{client}, c)
+	})
+	_, err := net.DefaultResolver.LookupHost(t.Context(), "localhost")
+	require.NoError(t, err)
 }

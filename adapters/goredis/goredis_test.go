@@ -28,7 +28,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func clients(t *testing.T, c *redlocktest.Cluster, change func(*redis.Options)) []redis.UniversalClient {
 	t.Helper()
 	var all []redis.UniversalClient
-	for _, addr := range c.Addrs() {
+	for _, addr := range c.NumericAddrs() {
 		options := &redis.Options{Addr: addr}
 		if change != nil {
 			change(options)
