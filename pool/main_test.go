@@ -181,6 +181,8 @@ type fake struct {
 	// info is what INFO answers, a complete RESP reply; "" for a run id and a
 	// long uptime.
 	info func(n int) string
+	// sections has the replies to those sections of INFO that differ from info.
+	sections map[string]string
 	// size is what DBSIZE answers; "" for 0.
 	size string
 	// opened is called when the n-th connection opens, counted from 1. With
@@ -306,15 +308,21 @@ func (f *fake) converse(n int, conn net.Conn) {
 			if f.info != nil {
 				answer = f.info(n)
 			}
+			answer = cmp.Or(f.sections[args[len(args)-1]], answer)
 		default:
 			answer = ":1\r\n"
-			if f.handle != nil {
+			if isEcho(args) {
+				answer = bulk(args[4])
+			} else if f.handle != nil {
 				answer = f.handle(n, conn, args)
 			}
 		}
 		_, _ = io.WriteString(conn, answer)
 	}
 }
+
+// isEcho reports whether a command is the script with which the dialer tests a proxy.
+func isEcho(args []string) bool { return args[0] == "EVAL" && args[1] == "return(ARGV[1])" }
 
 func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 

@@ -91,3 +91,18 @@ func requireFree(t *testing.T, c *redlocktest.Cluster) {
 	synctest.Wait()
 	require.Empty(t, c.Holders(job))
 }
+
+// preparing returns a pool of the first node whose Dial passes each connection through prepare.
+func preparing(t *testing.T, c *redlocktest.Cluster, prepare func(redigolib.Conn) (redigolib.Conn, error)) redis.Pool {
+	t.Helper()
+	return redigoPoolsWith(t, c, c.Dial, func(p *redigolib.Pool) {
+		dial := p.DialContext
+		p.DialContext = func(ctx context.Context) (redigolib.Conn, error) {
+			conn, err := dial(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return prepare(conn)
+		}
+	})[0]
+}

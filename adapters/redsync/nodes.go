@@ -97,10 +97,31 @@ func redigoDialer(p redis.Pool, number int, r *relay.Relay) func(context.Context
 		default:
 			return nil, errors.New("the redigo pool has neither Dial nor DialContext")
 		}
-		if _, usable := conn.(redigo.ConnWithTimeout); usable || err != nil || conn == nil {
-			return conn, err
+		if err != nil || conn == nil {
+			return nil, err
 		}
-		_ = conn.Close() // Nobody has used it.
+		relayed, err := needsRelay(ctx, conn)
+		if err == nil && !relayed {
+			return conn, nil
+		}
+		_ = conn.Close() // No lock has used it.
+		if err != nil {
+			return nil, err
+		}
 		return r.Dial(ctx)
 	}
+}
+
+// needsRelay reports whether a new connection, or one that it wraps, lacks ConnWithTimeout.
+func needsRelay(ctx context.Context, conn redigo.Conn) (bool, error) {
+	if _, ok := conn.(redigo.ConnWithTimeout); !ok {
+		return true, nil
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := compat.SkipPending(conn); err != nil { // The call below would drop their errors.
+		return false, err
+	}
+	defer func() { _ = recover() }()            // A wrapper may expect a key in every command.
+	_, err := redigo.DoWithTimeout(conn, 0, "") // This sends nothing.
+	return compat.LacksTimeouts(err), nil
 }

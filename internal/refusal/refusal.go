@@ -169,6 +169,15 @@ func Of(err error) Kind {
 	return Other
 }
 
+// refusedCommand finds the command in "unknown command 'x'" and in "no permissions to run the 'x|y' command".
+var refusedCommand = regexp.MustCompile("(?:command|run the) ['`](\\w+)")
+
+// Names reports whether err is a reply that calls the given command unknown or forbidden.
+func Names(err error, command string) bool {
+	match := refusedCommand.FindStringSubmatch(Text(err))
+	return match != nil && strings.EqualFold(match[1], command)
+}
+
 // Permanent reports whether such a refusal lasts until somebody changes a configuration. Whoever
 // knows better, such as a client that follows redirects, marks the error with [Transient].
 func (k Kind) Permanent() bool {

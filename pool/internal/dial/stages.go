@@ -28,8 +28,8 @@ const (
 var stageTimeouts = [stages]error{
 	lookingUp:           fmt.Errorf("connecting: looking up the host name: %w", failure.ErrTimeout),
 	awaitingCredentials: fmt.Errorf("connecting: asking for credentials: %w", failure.ErrTimeout),
-	// A server without TLS may never answer.
-	shakingHands: fmt.Errorf("connecting: TLS handshake: %w (check whether the port uses TLS)", failure.ErrTimeout),
+	// A server without TLS may never answer, so a client cannot tell it from one that hangs.
+	shakingHands: fmt.Errorf("connecting: TLS handshake: %w (the server hangs, or the port does not use TLS)", failure.ErrTimeout),
 	dialling:     fmt.Errorf("connecting: dialling: %w", failure.ErrTimeout),
 }
 

@@ -33,6 +33,11 @@ type Pool interface {
 // Dial with [redis.DialKeepAlive] of 15 seconds: the pool's IdleTimeout and TestOnBorrow do not
 // apply, and a router may drop idle connections. If the pool has no DialContext, also set a
 // [redis.DialReadTimeout]: the calls of Dial to a hung node would otherwise never end.
+//
+// Unlike redsync, the adapter also calls Dial in the background, and sends its commands with Send. So if
+// a wrapper with ConnWithTimeout prefixes keys only in Do, give redsync.NewWithOptions that prefix with
+// redlock.WithKeyPrefix, or old and new processes do not exclude each other. The other limits of
+// [github.com/redquorum/go-redlock/redlock.NewWithPools] apply too.
 func NewPool(delegate Pool) driver.Pool {
 	return &node{delegate}
 }
@@ -67,14 +72,10 @@ func (n *node) Get(ctx context.Context) (driver.Conn, error) {
 // replyTimeout is how long to wait for a node that hangs. It replaces the read timeout of the connection.
 const replyTimeout = 5 * time.Second
 
-// errNoTimeouts is redigo's unexported error for a connection that lacks [redis.ConnWithTimeout]. A
-// pool's connections always have the methods, so only this error tells. Nothing was sent then.
-var _, errNoTimeouts = redis.DoWithTimeout(nil, 0, "")
-
 func open(c redis.Conn) conn.Conn {
 	return conn.Conn{Closer: c, Do: func(command string, args ...any) (any, error) {
 		reply, err := redis.DoWithTimeout(c, replyTimeout, command, args...)
-		if errors.Is(err, errNoTimeouts) {
+		if compat.LacksTimeouts(err) {
 			return c.Do(command, args...)
 		}
 		return reply, err
