@@ -60,6 +60,10 @@ func TestAMisquotedAddressIsNotRepeated(t *testing.T) {
 		for _, flag := range []string{"-v", "--json"} {
 			_, out, errs := program(t.Context(), nil, append([]string{flag}, args...)...)
 			assert.NotContains(t, out+errs, "hunter2")
+			if args[0] == url && errs == "" { // Newer versions of urfave/cli ignore a word before --help.
+				assert.Contains(t, out, "COMMANDS")
+				continue
+			}
 			assert.Contains(t, errs, "not shown")
 		}
 	}
