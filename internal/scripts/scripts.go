@@ -75,6 +75,7 @@ var constants = strings.NewReplacer(
 	"SHARED_MARKER", "'"+SharedMarker+"'",
 	"APART_MARKER", "'"+apartMarker+"'",
 	"ESCAPE_MARK", "'"+escapeMark+"'",
+	"HAND_OVER", "'"+handOver+"'",
 	"PERMIT_SUFFIX", "'"+PermitSuffix+"'",
 )
 

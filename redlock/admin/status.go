@@ -336,9 +336,9 @@ func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) erro
 	}
 }
 
-// release deletes a token on all nodes, and wakes a waiter where the key is free then.
+// release deletes a token on all nodes, and wakes the next waiter.
 func (a *Admin) release(ctx context.Context, key, value, name string) error {
-	return a.ask(ctx, scripts.Release([]string{key}, value, 0).CallingNext(0, time.Millisecond), func(reply any) error {
+	return a.ask(ctx, scripts.Release([]string{key}, value, 0).HandingOver(time.Millisecond), func(reply any) error {
 		_, err := scripts.ParseRelease(reply, 1)
 		return err
 	}, "break", name)

@@ -1,7 +1,8 @@
 // Package waiting decides when a caller that waits for a lock joins a queue, sleeps, makes an
 // attempt or leaves. It sends nothing, reads no clock, and is given its randomness.
 //
-// The waiters for a name queue at one node, where a release wakes the first of them, the head. The
+// The waiters for a name queue at one node, where a release wakes the first of them, the head. If the
+// lock had a quorum, it does so whatever that node's key holds: a key on a minority is only a stray. The
 // node then records a claim: for a few round trips it wakes nobody else. A waiter rechecks the
 // queue by joining again, which keeps its place, and wakes the head if the key is free and
 // unclaimed. All this is only a hint, because a woken waiter must still win a quorum.
@@ -17,7 +18,8 @@
 //     Otherwise the cost of a release would grow with the number of waiters.
 //  2. yield: A process that has just met rivals joins before its first attempt. It is awake, and
 //     would always beat the waiter that it has woken. If it cannot join yet, it sleeps through the
-//     claim of that waiter.
+//     claim of that waiter. The key that it finds may be a stray, so that key alone is no reason to
+//     yield again, and the head makes an attempt before its deadline.
 //  3. claim: A waiter sleeps through another's claim. Otherwise near waiters would overtake a
 //     distant one. The client that caused the claim rechecks afterwards, in case nobody came.
 //  4. backoff: The head retries with exponential backoff, because a wake-up can be lost. The

@@ -24,6 +24,8 @@ type Waiter struct {
 	ahead   int   // the fewest waiters that were ahead since the latest attempt
 	avoided Nodes // the nodes that the holder lacks
 
+	behindOneKey bool // the latest join has found a key on one node of several, and a release would wake the waiter
+
 	refusing      Nodes         // the nodes that have replied to a join with an error
 	refusingUntil time.Duration // when those that vote again get another chance
 
@@ -48,6 +50,10 @@ func (w *Waiter) Avoided() Nodes { return w.avoided | w.refusing }
 // MustLeave reports whether a caller that stops waiting has to tell the node. A wake-up removes
 // the waiter from the queue, but an unused turn must be passed on.
 func (w *Waiter) MustLeave(won bool) bool { return !won || !w.woken || !w.placed }
+
+// MayYieldToAStray reports whether a key at the queue's node is the only sign of a holder. Neither
+// a refusal nor a wake-up has confirmed it, so the lock may be free.
+func (w *Waiter) MayYieldToAStray() bool { return w.behindOneKey && !w.tried && !w.hasTurn }
 
 // Handle takes an event, and returns what to do next.
 func (w *Waiter) Handle(e Event, v View) Step {
@@ -146,6 +152,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
 	free, split := p.TTL == 0, w.splitDelay > 0
+	w.behindOneKey = !free && !v.OnlyNode && !v.PollOnly
 	if v.OnlyNode && !free { // recheck: the key is no stray, so the queue waits for a reason
 		w.progressAt = v.Now
 	}
@@ -185,7 +192,11 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case p.Shared && p.Ahead == 0 && min(w.backoff(v), w.untilExpiry(p, v)) > BarEvery: // expiry
 		return w.sleep(v, max(BarEvery, v.MinSleep), Join)
 	case p.Ahead == 0: // backoff
-		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
+		delay := max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep)
+		if w.MayYieldToAStray() { // yield, but leave time for an attempt
+			delay = w.capToDeadline(v, delay)
+		}
+		return w.sleep(v, delay, Try)
 	}
 	stagger := w.stagger(p, w.retryDelay(v)) // recheck
 	if v.Contended || free {                 // The lock is changing hands, so this reply is soon out of date.
@@ -196,7 +207,8 @@ func (w *Waiter) joined(p Place, v View) Step {
 }
 
 // mayHaveHiddenRelease reports whether the waiter has just had the vote of the queue's node. A
-// release that has met that vote has woken nobody, and neither does the cleanup of a defeat.
+// recheck or an older client's release that has met that vote has woken nobody, and neither does the
+// cleanup of a defeat.
 func (w *Waiter) mayHaveHiddenRelease(v View) bool {
 	return w.tried && !w.refusal.Refused.Has(w.node) && v.Now-w.refusedAt <= 2*v.ClaimWindow
 }

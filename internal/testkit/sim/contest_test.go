@@ -27,7 +27,7 @@ const (
 	prizeName = "prize"
 )
 
-// A lineup describes a contest. Its nodes are healthy, and its clients use the default options.
+// A lineup describes a contest. Its clients use the default options.
 type lineup struct {
 	prize            prize
 	seats            int // the permits of a semaphore, or 1
@@ -42,6 +42,8 @@ type lineup struct {
 	impatience float64
 	// halts is how many processes stop or crash.
 	halts int
+	// strays says that one node at a time may restart, or have keys of no holder.
+	strays bool
 }
 
 func drawLineup(r *rand.Rand) lineup {
@@ -119,7 +121,22 @@ func (g *contestant) String() string {
 // playContest plays the history of a seed. It must be called inside a bubble.
 func playContest(seed uint64) *record {
 	random := rand.New(rand.NewPCG(seed, 0))
-	c := &contest{record: newRecord(seed), lineup: drawLineup(random), random: random, won: make(chan struct{}, 1)}
+	return drawLineup(random).play(seed, random, func(c *contest) {
+		c.judgeCost(func() { c.awaitWins(40 + 2*c.callers()) })
+		for _, i := range random.Perm(c.processes)[:c.halts] {
+			c.halt(c.rivals[i])
+			c.awaitWins(random.IntN(2) * c.processes)
+		}
+		if c.halts > 0 {
+			c.awaitWins(10 + c.callers())
+			c.windDown()
+		}
+	})
+}
+
+// play lets the callers compete until events returns.
+func (l lineup) play(seed uint64, random *rand.Rand, events func(*contest)) *record {
+	c := &contest{record: newRecord(seed), lineup: l, random: random, won: make(chan struct{}, 1)}
 	c.title, c.referee = c.lineup.String(), newReferee(c.lineup)
 	c.cluster = sim.NewCluster(c.nodes, seed)
 	c.cluster.SetSteady()
@@ -144,15 +161,7 @@ func playContest(seed uint64) *record {
 		}
 	}
 	c.awaitWins(c.processes) // Callers that start together all make an attempt, which is no hand-over.
-	c.judgeCost(func() { c.awaitWins(40 + 2*c.callers()) })
-	for _, i := range random.Perm(c.processes)[:c.halts] {
-		c.halt(c.rivals[i])
-		c.awaitWins(random.IntN(2) * c.processes)
-	}
-	if c.halts > 0 {
-		c.awaitWins(10 + c.callers())
-		c.windDown()
-	}
+	events(c)
 
 	c.mu.Lock()
 	c.judgeIdleLocked()

@@ -214,7 +214,7 @@ func (c *contest) judgeTurnLocked(winner *wait) {
 	g, now := winner.by, time.Now()
 	newcomer := winner.since.Sub(g.servedAt) > contendedFor // Its process may try at once.
 	g.servedAt = now
-	if newcomer || !c.haltedAt.IsZero() {
+	if newcomer || c.strays || !c.haltedAt.IsZero() {
 		return
 	}
 	for _, p := range c.rivals {
@@ -265,6 +265,8 @@ func (c *contest) idleBound(s *seat, since time.Time) (bound time.Duration, why 
 	earlier, _ := slices.BinarySearchFunc(c.gaveUp, since.Add(-c.roundTrip()), time.Time.Compare)
 	bound = c.prompt() + time.Duration(len(c.gaveUp)-earlier+c.stopped)*c.wastedTurn()
 	switch {
+	case c.strays: // A waiter that joins just after the release takes the stray for a holder, until it retries.
+		return bound + 2*redlock.DefaultMaxRetryDelay, "beside one bad node"
 	case !c.haltedAt.IsZero() && since.Sub(c.haltedAt) <= c.wastedTurn():
 		// The process may have halted with a wake-up or a recheck still to send.
 		return bound + c.unannounced(), "after a halt"
