@@ -183,6 +183,8 @@ type fake struct {
 	info func(n int) string
 	// sections has the replies to those sections of INFO that differ from info.
 	sections map[string]string
+	// echo is what the script of isEcho answers; "" for its argument.
+	echo string
 	// size is what DBSIZE answers; "" for 0.
 	size string
 	// opened is called when the n-th connection opens, counted from 1. With
@@ -312,7 +314,7 @@ func (f *fake) converse(n int, conn net.Conn) {
 		default:
 			answer = ":1\r\n"
 			if isEcho(args) {
-				answer = bulk(args[4])
+				answer = cmp.Or(f.echo, bulk(args[4]))
 			} else if f.handle != nil {
 				answer = f.handle(n, conn, args)
 			}

@@ -43,7 +43,7 @@ func TestAConnectionWithUnreadRepliesGetsNoCall(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		for _, unread := range unreadReplies {
-			for _, count := range []int{1, 2, 5} {
+			for _, count := range []int{1, 2, 12} {
 				for name, f := range map[string]*fake{
 					"Redis":        {},
 					"a strict ACL": refusing("-NOPERM this user has no permissions to run the '%s' command\r\n"),
@@ -70,6 +70,15 @@ func TestAnUnreadReplyIsNoticedBehindAProxyThatAllowsNoHandshake(t *testing.T) {
 			require.Zero(t, r.Stat().Connects)
 			require.NoError(t, r.Close())
 		}
+	})
+}
+
+func TestAProxyThatHasLostTheServerOfTheProbeServesOtherKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := hangingUp(t, 1000)
+		f.echo = "-ERR Connection refused\r\n"
+		f.rig(t).mustCall(t, acquire("key", "token"))
 	})
 }
 
@@ -127,8 +136,8 @@ func TestADialMayLeaveCommandsThatItHasOnlySent(t *testing.T) {
 // keyedConn panics at a command without a key.
 type keyedConn struct{ redis.ConnWithTimeout }
 
-func (c keyedConn) Do(command string, args ...any) (any, error) {
-	return c.ConnWithTimeout.Do(command, args[0])
+func (c keyedConn) DoWithTimeout(d time.Duration, command string, args ...any) (any, error) {
+	return c.ConnWithTimeout.DoWithTimeout(d, command, args[0])
 }
 
 func TestAWrapperIsRefusedOnlyIfItLacksTimeouts(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 
 	redigo "github.com/gomodule/redigo/redis"
 
@@ -100,28 +101,16 @@ func redigoDialer(p redis.Pool, number int, r *relay.Relay) func(context.Context
 		if err != nil || conn == nil {
 			return nil, err
 		}
-		relayed, err := needsRelay(ctx, conn)
-		if err == nil && !relayed {
+		discard := sync.OnceFunc(func() { _ = conn.Close() }) // No lock has used it.
+		defer context.AfterFunc(ctx, discard)()
+		err = compat.SkipPending(conn)
+		if err == nil {
 			return conn, nil
 		}
-		_ = conn.Close() // No lock has used it.
-		if err != nil {
-			return nil, err
+		discard()
+		if compat.LacksTimeouts(err) {
+			return r.Dial(ctx)
 		}
-		return r.Dial(ctx)
+		return nil, err
 	}
-}
-
-// needsRelay reports whether a new connection, or one that it wraps, lacks ConnWithTimeout.
-func needsRelay(ctx context.Context, conn redigo.Conn) (bool, error) {
-	if _, ok := conn.(redigo.ConnWithTimeout); !ok {
-		return true, nil
-	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if err := compat.SkipPending(conn); err != nil { // The call below would drop their errors.
-		return false, err
-	}
-	defer func() { _ = recover() }()            // A wrapper may expect a key in every command.
-	_, err := redigo.DoWithTimeout(conn, 0, "") // This sends nothing.
-	return compat.LacksTimeouts(err), nil
 }

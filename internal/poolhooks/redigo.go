@@ -11,11 +11,14 @@ import (
 // program's next Do would. If there are none, it sends nothing. It fails if one is an error: after a
 // refused SELECT, the locks would be in another database. Closing the connection ends the wait.
 //
-// A redigo pool makes the same call for each connection that is returned to it. A wrapper that
-// still rejects the call, or panics, is not refused for that, since the handshake notices unread replies.
+// It also fails if the connection [LacksTimeouts]. It does not fail if a wrapper merely rejects the empty
+// command, or panics at it, since the handshake notices the replies that stay unread.
 func SkipPending(c redis.Conn) error {
 	defer func() { _ = recover() }()
-	pending, err := c.Do("")
+	pending, err := redis.DoWithTimeout(c, 0, "")
+	if LacksTimeouts(err) {
+		return err
+	}
 	if err != nil {
 		return c.Err()
 	}

@@ -2,6 +2,7 @@ package dial
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 // Only their order matches replies to commands. If the program's dialer leaves one reply unread, each
 // call gets the reply to the call before it, which may be the grant of another lock. So a connection
-// carries locks only after one of the three checks in this file has found its replies in step.
+// must pass one of the three checks in this file before it carries locks. docs/guarantees.md has their limits.
 
 var errOutOfStep = errors.New("the replies do not match their commands: the dialer must read the reply to each command that it sends")
 
@@ -48,20 +49,25 @@ func (g greeting) inStep() bool {
 
 // echo is the check for a proxy that allows no handshake: a script must return a random text.
 //
-// The proxy may refuse the script because one of its servers is down, and then does so twice. A single
-// error was left by the dialer, or comes from a server that turns the connection away.
+// It sends the script twice in one round trip, because an error has two meanings. A proxy whose server
+// for that key is down refuses both, and still serves other keys. A single error was left by the
+// dialer, or comes from a server that turns the connection away.
 func (o *opening) echo() error {
-	once := func() error {
-		sent := rand.Text()
-		reply, err := o.do("EVAL", "return(ARGV[1])", 1, probeKey, sent)
-		if got, _ := redis.String(reply, err); err == nil && got != sent {
+	text := rand.Text()
+	send := func() error { return o.conn.Send("EVAL", "return(ARGV[1])", 1, probeKey, text) }
+	receive := func() error {
+		reply, err := o.conn.Receive()
+		if got, _ := redis.String(reply, err); err == nil && got != text {
 			return errOutOfStep
 		}
 		return err
 	}
-	err := once()
-	if refusal.IsReply(err) && refusal.IsReply(once()) {
+	if err := o.conn.FlushOrExplain(cmp.Or(send(), send())); err != nil {
+		return err
+	}
+	first, second := receive(), receive()
+	if refusal.IsReply(first) && refusal.IsReply(second) {
 		return nil
 	}
-	return err
+	return cmp.Or(first, second)
 }
