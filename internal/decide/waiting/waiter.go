@@ -196,6 +196,9 @@ func (w *Waiter) joined(p Place, v View) Step {
 		if w.MayYieldToAStray() { // yield, but leave time for an attempt
 			delay = w.capToDeadline(v, delay)
 		}
+		if w.refusal.Barred && w.behindOneKey { // bar: beside a stray, no recheck would give it its turn
+			w.hasTurn = true
+		}
 		return w.sleep(v, delay, Try)
 	}
 	stagger := w.stagger(p, w.retryDelay(v)) // recheck

@@ -31,7 +31,7 @@ func playStrays(seed uint64) *record {
 		processes: pick(random, []int{2, 3, 5}),
 		crowd:     pick(random, []int{1, 3}),
 		distance:  pick(random, []time.Duration{0, 20 * time.Millisecond}),
-		work:      pick(random, []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second}),
+		work:      pick(random, []time.Duration{2 * time.Millisecond, 20 * time.Millisecond, 2 * time.Second, 2 * time.Second}),
 		rest:      pick(random, []time.Duration{0, 20 * time.Millisecond, 2 * time.Second}),
 		strays:    true,
 	}
