@@ -34,10 +34,11 @@ type Pool interface {
 // apply, and a router may drop idle connections. If the pool has no DialContext, also set a
 // [redis.DialReadTimeout]: the calls of Dial to a hung node would otherwise never end.
 //
-// Unlike redsync, the adapter also calls Dial in the background, and sends its commands with Send. So if
-// a wrapper with ConnWithTimeout prefixes keys only in Do, give redsync.NewWithOptions that prefix with
-// redlock.WithKeyPrefix, or old and new processes do not exclude each other. The other limits of
-// [github.com/redquorum/go-redlock/redlock.NewWithPools] apply too.
+// If all wrappers around a connection have ConnWithTimeout, the limits of
+// [github.com/redquorum/go-redlock/redlock.NewWithPools] apply. In particular, commands go through Send. So
+// if such a wrapper prefixes keys only in Do, give redsync.NewWithOptions that prefix with
+// redlock.WithKeyPrefix, or old and new processes do not exclude each other. If any of the wrappers lacks
+// ConnWithTimeout, commands go through Do: leave that option out, or keys get the prefix twice.
 func NewPool(delegate Pool) driver.Pool {
 	return &node{delegate}
 }
