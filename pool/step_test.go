@@ -64,7 +64,7 @@ func TestAnUnreadReplyIsNoticedBehindAProxyThatAllowsNoHandshake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const afterTheHangUps = 6
-		for _, unread := range unreadReplies {
+		for _, unread := range append([]string{strings.Repeat("-ERR invalid password\r\n", 3)}, unreadReplies...) {
 			r := wrap(t, users(leaving(hangingUp(t, 1000), afterTheHangUps, unread)))
 			require.Equal(t, pool.Never, r.call(t, acquire("key", "token")).Sent, unread)
 			require.Zero(t, r.Stat().Connects)

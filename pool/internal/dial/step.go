@@ -66,7 +66,8 @@ func (o *opening) echo() error {
 		return err
 	}
 	first, second := receive(), receive()
-	if refusal.IsReply(first) && refusal.IsReply(second) {
+	aboutSettings := refusal.Of(first) == refusal.Misconfigured // A proxy refuses the dialer's AUTH in this way.
+	if refusal.IsReply(first) && refusal.IsReply(second) && !aboutSettings {
 		return nil
 	}
 	return cmp.Or(first, second)
