@@ -35,6 +35,7 @@ func TestAReleaseWakesAWaiterBesideAStrayKey(t *testing.T) {
 			besideAStrayKey(t, func(t *testing.T, c *redlocktest.Cluster, l *redlock.Locker) {
 				k, err := newLocker(t, c).Acquire(t.Context(), job, opts...)
 				require.NoError(t, err)
+				distant(c) // Without a round trip, the woken attempt could overtake the release.
 				got := wait(t.Context(), l)
 				time.Sleep(9 * time.Second)
 				_ = k.Release(t.Context()) // It reports an expiry.
@@ -64,48 +65,47 @@ func TestCancelledTriesWakeNobodyBesideAHolder(t *testing.T) {
 	})
 }
 
-func TestACallerStopsYieldingToAStrayKey(t *testing.T) {
+func TestALoneCallerStopsYieldingToAStrayKey(t *testing.T) {
 	for _, patience := range []time.Duration{time.Minute, 20 * time.Millisecond} {
 		besideAStrayKey(t, func(t *testing.T, c *redlocktest.Cluster, l *redlock.Locker) {
 			k := held(t, c)
 			_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(time.Second))
 			require.ErrorIs(t, err, redlock.ErrTaken)
 			synctest.Wait()
-			freed := release(t, k)
-			for range 20 {
-				k, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(patience))
-				require.NoError(t, err)
-				release(t, k)
-			}
-			require.LessOrEqual(t, time.Since(freed), redlock.DefaultMinRetryDelay)
+			release(t, k)
+			// An impatient caller still yields for five seconds. Then there is time for 100 locks.
+			lockAgainAndAgain(t, l, 5*time.Second, patience)
+			require.Greater(t, lockAgainAndAgain(t, l, time.Second, patience), 90)
 		})
 	}
 }
 
-// Each caller finds another ahead of it in the queue, and gives up before it would recheck.
-func TestImpatientCallersDoNotYieldToEachOtherForEverBesideAStrayKey(t *testing.T) {
+// Each caller finds others ahead of it in the queue, and gives up before it would recheck.
+func TestImpatientCallersKeepALockBusyBesideAStrayKey(t *testing.T) {
 	besideAStrayKey(t, func(t *testing.T, c *redlocktest.Cluster, _ *redlock.Locker) {
-		for node := range c.Len() { // The key of a crashed holder expires, which wakes nobody.
-			if len(c.Node(node).Keys()) == 0 {
-				c.Node(node).Set(job, "Y3Jhc2hlZC1ob2xkZXItLQ.gone", time.Second)
-			}
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
-		defer cancel()
-		var won atomic.Bool
+		var locks atomic.Int64
 		var callers sync.WaitGroup
-		for range 3 {
+		for range 4 {
 			l := newLocker(t, c)
-			time.Sleep(7 * time.Millisecond)
-			callers.Go(func() {
-				for ctx.Err() == nil {
-					if _, err := l.Acquire(ctx, job, redlock.WithMaxWait(20*time.Millisecond)); err == nil {
-						won.Store(true)
-					}
-				}
-			})
+			time.Sleep(10 * time.Millisecond)
+			callers.Go(func() { locks.Add(int64(lockAgainAndAgain(t, l, 2*time.Second, 20*time.Millisecond))) })
 		}
 		callers.Wait()
-		require.True(t, won.Load())
+		require.Greater(t, locks.Load(), int64(100), "there is time for 200")
 	})
+}
+
+// lockAgainAndAgain returns how often a caller has held the lock, for 10 ms each.
+func lockAgainAndAgain(t *testing.T, l *redlock.Locker, length, patience time.Duration) (locks int) {
+	t.Helper()
+	for began := time.Now(); time.Since(began) < length; {
+		err := l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+			time.Sleep(10 * time.Millisecond)
+			return nil
+		}, redlock.WithMaxWait(patience))
+		if err == nil {
+			locks++
+		}
+	}
+	return locks
 }

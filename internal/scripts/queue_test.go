@@ -153,6 +153,16 @@ func TestTheLastOfTheAdmittedReadersHandsOverBesideAStrayKey(t *testing.T) {
 	})
 }
 
+func TestAReaderGivesNoOtherReaderATurnBesideAStrayKey(t *testing.T) {
+	onQueues(t, func(q *queue) {
+		q.prepare(state{"a": "other for 1h0m0s"})
+		q.join(q.me("1"+scripts.ReaderSuffix), 0)
+		_, err := q.eval(q.conn, scripts.ReleaseShare(q.key, mine).HandingOver(hour))
+		require.NoError(q.t, err)
+		require.Equal(q.t, 1, q.waiters())
+	})
+}
+
 func TestTheFirstIsCalledIfTheKeyIsFreeAndNobodyIsOnTheWay(t *testing.T) {
 	onQueues(t, func(q *queue) {
 		assert.Empty(q.t, q.look(false), "nobody waits")

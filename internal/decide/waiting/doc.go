@@ -2,8 +2,8 @@
 // attempt or leaves. It sends nothing, reads no clock, and is given its randomness.
 //
 // The waiters for a name queue at one node, where a release wakes the first of them, the head. If the
-// lock had a quorum, it does so whatever that node's key holds: a key on a minority is only a stray. The
-// node then records a claim: for a few round trips it wakes nobody else. A waiter rechecks the
+// lock had a quorum, it does so whatever that node's key holds. The node
+// then records a claim: for a few round trips it wakes nobody else. A waiter rechecks the
 // queue by joining again, which keeps its place, and wakes the head if the key is free and
 // unclaimed. All this is only a hint, because a woken waiter must still win a quorum.
 //
@@ -18,8 +18,7 @@
 //     Otherwise the cost of a release would grow with the number of waiters.
 //  2. yield: A process that has just met rivals joins before its first attempt. It is awake, and
 //     would always beat the waiter that it has woken. If it cannot join yet, it sleeps through the
-//     claim of that waiter. The key that it finds may be a stray, so that key alone is no reason to
-//     yield again, and the head makes an attempt before its deadline.
+//     claim of that waiter.
 //  3. claim: A waiter sleeps through another's claim. Otherwise near waiters would overtake a
 //     distant one. The client that caused the claim rechecks afterwards, in case nobody came.
 //  4. backoff: The head retries with exponential backoff, because a wake-up can be lost. The
@@ -51,4 +50,11 @@
 //     holder of one of them may be about to read another. Readers need not yield, given the bar.
 //  13. admit: A reader that wins after waiting gives a turn to all readers in the queue. One that
 //     finds readers holding the lock retries wherever it stands, because no release will wake it.
+//  14. stray: If the queue's node has a key of no holder, a join cannot tell that the lock is free.
+//     A waiter suspects such a stray if its process has held the lock without that node in the last
+//     five seconds, or if readers have refused it and that key is not theirs. It then makes a first
+//     attempt as the head, or if its deadline is under a second away, and a writer that bars readers
+//     tries instead of rechecking. Two things need no suspicion. A process whose callers keep giving
+//     up without an attempt makes one every five seconds. And a woken waiter that wins some votes, but
+//     not that of the queue's node, keeps its turn for a retry.
 package waiting

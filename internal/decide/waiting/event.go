@@ -67,6 +67,8 @@ type View struct {
 	ClaimedUntil  time.Duration // the end of the claim of the waiter that this process has last woken
 	MinSleep      time.Duration // bounds the load of a process that waits for many names
 	Contended     bool          // the process has met rivals within [ContendedFor]
+	Stray         bool          // the process has held the lock without Node within [StrayFor]
+	Overdue       bool          // the process's callers have given up without an attempt for [MaxYield]
 	OnlyNode      bool          // there is no other node
 	PollOnly      bool          // the node cannot wake this process
 }

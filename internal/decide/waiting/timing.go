@@ -5,6 +5,10 @@ import "time"
 const (
 	// ContendedFor is how long a process yields after it has met rivals.
 	ContendedFor = time.Second
+	// MaxYield is how long the callers of a process may keep giving up before one of them makes an attempt.
+	MaxYield = maxBackoff
+	// StrayFor is how long a process suspects a stray key after it has held a lock without the queue's node.
+	StrayFor = maxBackoff
 
 	maxBackoff   = 5 * time.Second        // how long a lost wake-up may go unnoticed
 	maxSleep     = 2 * time.Minute        // less than half of the time for which a node keeps a queue

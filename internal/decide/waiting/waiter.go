@@ -24,8 +24,6 @@ type Waiter struct {
 	ahead   int   // the fewest waiters that were ahead since the latest attempt
 	avoided Nodes // the nodes that the holder lacks
 
-	behindOneKey bool // the latest join has found a key on one node of several, and a release would wake the waiter
-
 	refusing      Nodes         // the nodes that have replied to a join with an error
 	refusingUntil time.Duration // when those that vote again get another chance
 
@@ -51,9 +49,8 @@ func (w *Waiter) Avoided() Nodes { return w.avoided | w.refusing }
 // the waiter from the queue, but an unused turn must be passed on.
 func (w *Waiter) MustLeave(won bool) bool { return !won || !w.woken || !w.placed }
 
-// MayYieldToAStray reports whether a key at the queue's node is the only sign of a holder. Neither
-// a refusal nor a wake-up has confirmed it, so the lock may be free.
-func (w *Waiter) MayYieldToAStray() bool { return w.behindOneKey && !w.tried && !w.hasTurn }
+// Tried reports whether an attempt has been refused during the wait.
+func (w *Waiter) Tried() bool { return w.tried }
 
 // Handle takes an event, and returns what to do next.
 func (w *Waiter) Handle(e Event, v View) Step {
@@ -135,7 +132,9 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 		return Step{Do: Try}
 	}
 	w.countRetry(v)
-	w.hasTurn, w.admitted = false, false
+	// stray: The attempt may have reached one node before the release did, and needed that vote.
+	w.hasTurn = w.woken && r.Granted != 0 && r.Refused.Has(w.node)
+	w.admitted = w.admitted && w.hasTurn
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
 		w.splits++
 		// Rivals need about as long as this attempt did, unless it waited for a node that hangs.
@@ -152,7 +151,6 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
 	free, split := p.TTL == 0, w.splitDelay > 0
-	w.behindOneKey = !free && !v.OnlyNode && !v.PollOnly
 	if v.OnlyNode && !free { // recheck: the key is no stray, so the queue waits for a reason
 		w.progressAt = v.Now
 	}
@@ -166,14 +164,18 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
 		return w.join()
-	case split && (free || !w.refusal.ByQuorum): // split
+	case split && (free || !w.refusal.ByQuorum || w.hasTurn): // split
 		return w.sleep(v, w.splitDelay, Try)
 	case !free:
 		w.splits = 0
 	}
+	lacksReaders := w.refusal.Shared && !p.Shared && !v.OnlyNode
+	stray := !free && (v.Stray || lacksReaders)
 	afterClaim := max(AfterClaim(v.ClaimWindow), min(p.Claim, maxBackoff), v.MinSleep)
 	switch {
 	case v.Now-w.progressAt >= maxBackoff: // recheck
+		return Step{Do: Try}
+	case v.Overdue && !w.tried && !free: // stray
 		return Step{Do: Try}
 	case free && p.Ahead == 0 && p.Claim > 0 && w.capToDeadline(v, afterClaim) == afterClaim: // claim
 		return w.sleep(v, max(min(p.Claim, maxBackoff)+time.Millisecond, v.MinSleep), Join)
@@ -187,19 +189,18 @@ func (w *Waiter) joined(p Place, v View) Step {
 		return w.sleep(v, w.retryDelay(v), Try)
 	case p.Shared && w.Role == Reader: // admit
 		return w.besideReaders(p, v)
+	case stray && p.Ahead == 0 && !w.tried: // stray, but yield to the waiter that this process has woken
+		return w.sleep(v, w.untilClaimEnds(v), Try)
+	case stray && w.BarsReaders(): // stray: the readers ahead of this writer may be barred
+		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v), BarEvery), v.MinSleep), Try)
+	case stray && !w.tried && v.UntilDeadline < ContendedFor: // stray
+		return w.sleep(v, v.UntilDeadline/2, Try)
 	case p.Shared && p.Ahead > 0 && w.BarsReaders(): // expiry
 		return w.sleep(v, max(min(BarEvery, w.untilExpiry(p, v)+w.stagger(p, expiryStep)), v.MinSleep), Join)
 	case p.Shared && p.Ahead == 0 && min(w.backoff(v), w.untilExpiry(p, v)) > BarEvery: // expiry
 		return w.sleep(v, max(BarEvery, v.MinSleep), Join)
 	case p.Ahead == 0: // backoff
-		delay := max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep)
-		if w.MayYieldToAStray() { // yield, but leave time for an attempt
-			delay = w.capToDeadline(v, delay)
-		}
-		if w.refusal.Barred && w.behindOneKey { // bar: beside a stray, no recheck would give it its turn
-			w.hasTurn = true
-		}
-		return w.sleep(v, delay, Try)
+		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
 	}
 	stagger := w.stagger(p, w.retryDelay(v)) // recheck
 	if v.Contended || free {                 // The lock is changing hands, so this reply is soon out of date.
@@ -207,6 +208,11 @@ func (w *Waiter) joined(p Place, v View) Step {
 	}
 	expiry := w.untilExpiry(p, v) + w.stagger(p, expiryStep)
 	return w.sleep(v, max(min(w.backoff(v)+stagger, expiry), v.MinSleep), Join)
+}
+
+// untilClaimEnds returns for how long a first attempt lets the waiter pass that this process has woken.
+func (w *Waiter) untilClaimEnds(v View) time.Duration {
+	return w.capToDeadline(v, min(max(v.ClaimedUntil-v.Now, 0), maxBackoff))
 }
 
 // mayHaveHiddenRelease reports whether the waiter has just had the vote of the queue's node. A
@@ -220,8 +226,7 @@ func (w *Waiter) mayHaveHiddenRelease(v View) bool {
 func (w *Waiter) withoutQueue(v View) Step {
 	switch {
 	case !w.tried: // yield
-		claimed := w.capToDeadline(v, min(v.ClaimedUntil-v.Now, maxBackoff))
-		return w.sleep(v, max(min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), claimed), Try)
+		return w.sleep(v, max(min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), w.untilClaimEnds(v)), Try)
 	case w.splitDelay > 0: // split
 		return w.sleep(v, w.splitDelay, Try)
 	}

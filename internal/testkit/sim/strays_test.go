@@ -11,10 +11,12 @@ import (
 )
 
 // TestAStrayKeyStallsNoWaiter plays the contests of [TestWaitersTakeTurns] while one node after the other has
-// keys that belong to no holder. The bound on idle time is firm here, and turns are not judged.
+// keys that belong to no holder. Turns are not judged. A wake-up that nobody uses costs a backoff
+// here, so a few histories may miss the bound on idle time.
 func TestAStrayKeyStallsNoWaiter(t *testing.T) {
-	s := newSearch(t, 200, playStrays)
+	s := newSearch(t, 200, countingMissedAims(playStrays))
 	s.require(t, s.run(t))
+	require.LessOrEqual(t, s.counts["missed an aim"], 2+s.counts["histories"]/50, "to see one, play single histories")
 	if isBroad() {
 		for _, what := range []string{"won lock", "won shared lock", "won semaphore", "stray keys", "old snapshots"} {
 			require.Positive(t, s.counts[what], what)

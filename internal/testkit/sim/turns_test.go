@@ -27,18 +27,23 @@ var (
 //
 // It is replayed like [TestFencing]. With -trace prize, a failed history also shows the scripts.
 func TestWaitersTakeTurns(t *testing.T) {
-	s := newSearch(t, 600, func(seed uint64) *record {
-		r := playContest(seed)
-		if *histories != 1 && missedAim.MatchString(r.violation) {
-			r.only(firm).counts["missed an aim"]++
-		}
-		return r
-	})
+	s := newSearch(t, 600, countingMissedAims(playContest))
 	s.require(t, s.run(t))
 	require.LessOrEqual(t, s.counts["missed an aim"], 4+s.counts["histories"]/50, "to see one, play single histories")
 	if isBroad() {
 		for _, what := range []string{"won lock", "won shared lock", "won semaphore", "won from afar", "gave up", "stopped", "crashed", "expired"} {
 			require.Positive(t, s.counts[what], what)
 		}
+	}
+}
+
+// countingMissedAims makes a missed aim a count instead of a violation, unless the history is played alone.
+func countingMissedAims(play func(seed uint64) *record) func(seed uint64) *record {
+	return func(seed uint64) *record {
+		r := play(seed)
+		if *histories != 1 && missedAim.MatchString(r.violation) {
+			r.only(firm).counts["missed an aim"]++
+		}
+		return r
 	}
 }
