@@ -21,8 +21,9 @@ import (
 // round trips after the leader has released the lock.
 //
 // After a leader has crashed, nobody leads until its lock has expired. That takes its TTL
-// ([redlock.WithTTL]), up to two seconds more, and another four under the failover guard. The other
-// replicas cannot tell that from a living leader, so runs in that time are skipped silently.
+// ([redlock.WithTTL]), up to two seconds more, and another four under the failover guard, or more with
+// [redlock.WithFailoverDelay]. The other replicas cannot tell that from a living leader, so runs in that
+// time are skipped silently.
 type Elector struct {
 	settings settings
 	name     string

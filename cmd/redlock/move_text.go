@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -58,7 +60,12 @@ func moveText(c *cli.Command, r *admin.Report) string {
 // text returns the settings on which all clients of the list must agree.
 func (c listFlags) text() string {
 	prefix, _ := keyPrefix(c.Command, c.name(flagKeyPrefix)) // It has been accepted before.
-	return fmt.Sprintf("key prefix %q, failover guard %v, restart guard %v", prefix, c.Duration(c.name(flagFailoverGuard)), c.Duration(c.name(flagRestartGuard)))
+	guard := c.Duration(c.name(flagFailoverGuard))
+	text := fmt.Sprintf("key prefix %q, failover guard %v, restart guard %v", prefix, guard, c.Duration(c.name(flagRestartGuard)))
+	if guard > 0 {
+		text += fmt.Sprint(", failover delay ", cmp.Or(c.failoverDelay(), connpolicy.DefaultDelay))
+	}
+	return text
 }
 
 // moveReport is admin.Move in JSON.

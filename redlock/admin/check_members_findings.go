@@ -268,8 +268,9 @@ func (c *crew) delayFinding() Finding {
 		Endangers: "held locks: if a master crashes or hangs, they can expire before a replica takes over",
 		Fix:       fmt.Sprintf("raise the TTL and the guard to %v", outage.TTLToSurvive(d.failover())),
 	}
-	if longest := outage.LongestSetting(d.failoverWith, c.longestTTL); longest > 0 {
-		f.Fix = fmt.Sprintf("lower %s to %d on each %s, or %s", d.setting, longest.Milliseconds(), d.where, f.Fix)
+	if lower := max(outage.LongestSetting(d.failoverWith, c.longestTTL), outage.SteadySetting); lower < d.wait {
+		f.Fix += fmt.Sprintf("; or lower %s to %d on each %s, and use a TTL and guard of %v",
+			d.setting, lower.Milliseconds(), d.where, max(c.longestTTL, outage.TTLToSurvive(d.failoverWith(lower))))
 	}
 	return f
 }

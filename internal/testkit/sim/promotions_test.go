@@ -38,7 +38,7 @@ func TestPromotionsWithoutTheGuardAreFoundOut(t *testing.T) {
 const (
 	promotionTTL     = 1500 * time.Millisecond // short enough to end on an old master that clients still reach
 	promotionClients = 3
-	addressLag       = 2 * time.Second // the most that the guard allows for
+	addressLag       = 2 * time.Second // the most that the guard allows for by default
 )
 
 // promotions is a history of one lock on replicated nodes.

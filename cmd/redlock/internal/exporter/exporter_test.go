@@ -536,7 +536,8 @@ func TestThePageNamesTheKeyPrefixAndTheGuardsOfBothLists(t *testing.T) {
 		old, err := redlock.New(c.Addrs()[:1], redlock.WithDialer(c.Dial))
 		require.NoError(t, err)
 		defer old.Close()
-		conn := serve(t, c, c.Addrs()[1:], redlock.WithKeyPrefix("lock:"), redlock.WithFailoverGuard(time.Minute), redlock.WithPrevious(old)).get(t, "/events")
+		conn := serve(t, c, c.Addrs()[1:], redlock.WithKeyPrefix("lock:"), redlock.WithFailoverGuard(time.Minute),
+			redlock.WithFailoverDelay(20*time.Second), redlock.WithPrevious(old)).get(t, "/events")
 		defer conn.Close()
 		lines := bufio.NewScanner(conn)
 		for !strings.HasPrefix(lines.Text(), "data: ") {
@@ -544,7 +545,7 @@ func TestThePageNamesTheKeyPrefixAndTheGuardsOfBothLists(t *testing.T) {
 		}
 		assert.Equal(t, [][]string{
 			{"info", "Key prefix", `"lock:"`},
-			{"info", "Guard", "failover guard of 1m0s"},
+			{"info", "Guard", "failover guard of 1m0s and failover delay of 20s"},
 			{"info", "Previous key prefix", "none"},
 			{"info", "Previous guard", "none"},
 		}, tables(t, json.RawMessage(strings.TrimPrefix(lines.Text(), "data: ")))["settings"])
