@@ -27,6 +27,7 @@ import (
 type recipe struct {
 	t      *testing.T
 	dir    string
+	lab    *servers.Lab        // Its servers have only the recipe's settings.
 	blocks map[string][]string // The key is a code block's language.
 	local  *strings.Replacer   // It puts the test's addresses in place of the page's.
 }
@@ -48,7 +49,7 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	for name, pem := range authority.Files {
 		require.NoError(t, os.WriteFile(filepath.Join(r.dir, name), pem, 0o600))
 	}
-	server, err := servers.For(t).ServerBy(func(port int, dir string) string {
+	server, err := r.lab.ServerBy(func(port int, dir string) string {
 		// A hosted server has TLS and a password, and evicts keys until the recipe turns that off.
 		return fmt.Sprintf("bind 127.0.0.1\nport 0\ntls-port %d\ndir %q\ntls-cert-file %q\ntls-key-file %q\ntls-auth-clients no\n"+
 			"requirepass PASSWORD\nmaxmemory 100mb\nmaxmemory-policy volatile-lru\n%s",
@@ -68,53 +69,69 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
 	t.Parallel()
-	r, lab := readRecipe(t, "Sentinels"), servers.For(t)
+	r := readRecipe(t, "Sentinels")
+	r.startSentinels()
+	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+}
+
+// startSentinels returns the master and its replicas, and their Sentinels.
+func (r *recipe) startSentinels() (data, sentinels []*servers.Server) {
+	t, lab := r.t, r.lab
 	master, err := lab.Server(r.settings()...)
 	require.NoError(t, err)
+	data = append(data, master)
 	for range 2 {
-		_, err := lab.Replica(master, r.settings()...)
+		replica, err := lab.Replica(master, r.settings()...)
 		require.NoError(t, err)
+		data = append(data, replica)
 	}
 	// The lab writes the line that names the master.
 	const monitor = "sentinel monitor mymaster 10.0.0.1 6379 2\n"
 	require.Contains(t, r.blocks["conf"][1], monitor)
 	settings := strings.Split(strings.Replace(r.blocks["conf"][1], monitor, "", 1), "\n")
-	sentinels := make([]*servers.Server, 3)
+	sentinels = make([]*servers.Server, 3)
 	for i := range sentinels {
 		sentinels[i], err = lab.Sentinel("mymaster", master.Addr(), 2, settings...)
 		require.NoError(t, err)
 	}
 	r.local = numbered("sentinel", servers.Addrs(sentinels))
-
-	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+	return data, sentinels
 }
 
 func TestTheRecipeForAClusterWorks(t *testing.T) {
 	t.Parallel()
 	r := readRecipe(t, "Redis Cluster")
-	cluster, err := servers.For(t).Cluster(3, 1, r.settings()...)
-	require.NoError(t, err)
-	r.local = numbered("member", cluster.Addrs())
-
+	r.startCluster()
 	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+}
+
+func (r *recipe) startCluster() *servers.Cluster {
+	cluster, err := r.lab.Cluster(3, 1, r.settings()...)
+	require.NoError(r.t, err)
+	r.local = numbered("member", cluster.Addrs())
+	return cluster
 }
 
 func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
 	t.Parallel()
-	r, lab := readRecipe(t, "Three independent servers"), servers.For(t)
-	three := make([]*servers.Server, 3)
-	for i := range three {
-		var err error
-		three[i], err = lab.Server(r.settings()...)
-		require.NoError(t, err)
-	}
-	r.local = numbered("redis", servers.Addrs(three))
-
+	r := readRecipe(t, "Three independent servers")
+	three := r.startThree()
 	r.follow(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
 	require.NoError(t, three[0].Kill())
 	require.NoError(t, three[1].Restart())
 	out, err := r.shell("./program")
 	require.NoError(t, err, out)
+}
+
+func (r *recipe) startThree() []*servers.Server {
+	three := make([]*servers.Server, 3)
+	for i := range three {
+		var err error
+		three[i], err = r.lab.Server(r.settings()...)
+		require.NoError(r.t, err)
+	}
+	r.local = numbered("redis", servers.Addrs(three))
+	return three
 }
 
 // numbered replaces the host names host1 to host3.
@@ -126,10 +143,11 @@ func readRecipe(t *testing.T, heading string) *recipe {
 	t.Helper()
 	page, err := os.ReadFile("../docs/setup.md")
 	require.NoError(t, err)
-	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
+	_, section, found := strings.Cut(string(page), "## "+heading+"\n")
 	require.True(t, found, heading)
-	section, _, _ = strings.Cut(section, "\n## ")
-	r := &recipe{t: t, dir: t.TempDir(), blocks: map[string][]string{}}
+	section, _, _ = strings.Cut(section, "\n##")
+	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: map[string][]string{}}
+	r.lab.Untuned = true
 	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
 		r.blocks[match[1]] = append(r.blocks[match[1]], match[2])
 	}
@@ -142,11 +160,6 @@ func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0],
 // follow runs the recipe's program on its new servers, and then checks them with its variables.
 func (r *recipe) follow(want verdict) {
 	t := r.t
-	options := regexp.MustCompile(`With(TTL|Failover|Restart)\w*\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1)
-	require.Len(t, options, 2, "a recipe sets the TTL and a guard")
-	for _, option := range options {
-		assert.Regexp(t, `REDLOCK_`+strings.ToUpper(option[1])+`\w*=`+option[2]+`s `, r.blocks["sh"][0])
-	}
 	r.buildProgram()
 	out, err := r.shell("./program")
 	require.NoError(t, err, out)
@@ -164,32 +177,39 @@ func (r *recipe) follow(want verdict) {
 	}, 2*eventually, time.Second)
 }
 
-// buildProgram builds the README's program with the recipe's Locker. Its work is to inspect its own lock.
+// buildProgram builds the README's program with the recipe's Locker, which must agree with the recipe's
+// variables. Its work is to inspect its own lock, and to wait for the end of its input.
 func (r *recipe) buildProgram() {
+	options := regexp.MustCompile(`With(TTL|Failover|Restart)(\w*)\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1)
+	require.GreaterOrEqual(r.t, len(options), 2, "a recipe sets the TTL and a guard")
+	for _, option := range options {
+		assert.Regexp(r.t, `REDLOCK_`+strings.ToUpper(option[1]+`_?`+option[2])+`=`+option[3]+`s `, r.blocks["sh"][0])
+	}
 	readme, err := os.ReadFile("../README.md")
 	require.NoError(r.t, err)
 	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(string(readme))
 	require.NotNil(r.t, parts, "the README has no program")
-	source := strings.Replace(parts[1], `"log/slog"`, `"os/exec"`, 1) + r.local.Replace(r.blocks["go"][0]) + parts[2] + `
-		out, err := exec.Command("redlock", "inspect", "account:42").CombinedOutput()
-		log.Printf("%s", out)
-		return err` + parts[3]
+	source := strings.Replace(parts[1], `"log/slog"`, `"os"; "os/exec"`, 1) + r.local.Replace(r.blocks["go"][0]) + parts[2] + `
+		work := exec.CommandContext(ctx, "sh", "-c", "redlock inspect account:42 && exec cat")
+		work.Stdin, work.Stdout, work.Stderr = os.Stdin, os.Stdout, os.Stderr
+		return work.Run()` + parts[3]
 	compile(r.t, source, filepath.Join(r.dir, "program"))
 }
 
 // shell runs a line after the recipe's exports.
 func (r *recipe) shell(line string) (output string, err error) {
+	shell := r.command(line)
+	shell.Env = append(shell.Env, "REDLOCK_NODE_TIMEOUT=3s") // The machine may be busy.
+	out, err := shell.CombinedOutput()
+	return string(out), err
+}
+
+func (r *recipe) command(line string) *exec.Cmd {
 	path, err := command()
-	if err != nil {
-		return "", err
-	}
+	require.NoError(r.t, err)
 	exports := strings.TrimSuffix(r.local.Replace(r.blocks["sh"][0]), "redlock check\n")
 	shell := exec.CommandContext(r.t.Context(), "bash", "-e", "-c", exports+line)
 	shell.Dir = r.dir
-	shell.Env = []string{
-		"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"), "SSL_CERT_FILE=" + filepath.Join(r.dir, certs.CAFile),
-		"REDLOCK_NODE_TIMEOUT=3s", // The machine may be busy.
-	}
-	out, err := shell.CombinedOutput()
-	return string(out), err
+	shell.Env = []string{"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"), "SSL_CERT_FILE=" + filepath.Join(r.dir, certs.CAFile)}
+	return shell
 }

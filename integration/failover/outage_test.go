@@ -23,7 +23,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
-// These are the manual's guard, and a key prefix whose slot is in the first shard.
+// These are the README's guard, and a key prefix whose slot is in the first shard.
 const manualGuard, firstShard = 10 * time.Second, "{b}:"
 
 // A replicated is a node that fails over by itself.
@@ -138,7 +138,7 @@ func TestTheSlowestFailoverThatCheckApprovesCostsNoLock(t *testing.T) {
 	for name, test := range map[string]struct {
 		start  func(*testing.T) *replicated
 		fail   func(*servers.Process) error
-		manual int // the setting that the manual recommends
+		manual int // the longest setting in the manual's table
 	}{
 		"a crash behind Sentinels": {behindSentinels, (*servers.Process).Kill, 1500},
 		"a hang behind Sentinels":  {behindSentinels, (*servers.Process).Freeze, 1500},

@@ -3,6 +3,7 @@ package servers
 import (
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/gomodule/redigo/redis"
 )
@@ -49,11 +50,9 @@ func (l *Lab) Sentinel(name, addr string, quorum int, settings ...string) (*Serv
 	if err != nil {
 		return nil, err
 	}
-	return l.start(append([]string{
-		fmt.Sprintf("sentinel monitor %s %s %s %d", name, ip, number, quorum),
-		"sentinel down-after-milliseconds " + name + " 2000",
-		"sentinel failover-timeout " + name + " 2000",
-	}, settings...), sentinelFlag)
+	monitor := fmt.Sprintf("sentinel monitor %s %s %s %d", name, ip, number, quorum)
+	quick := l.tuning("sentinel down-after-milliseconds "+name+" 2000", "sentinel failover-timeout "+name+" 2000")
+	return l.start(slices.Concat([]string{monitor}, quick, settings), sentinelFlag)
 }
 
 // Group starts a group and waits until each Sentinel knows all members. The settings are those of
