@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/cmd/redlock/internal/show"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -55,10 +56,8 @@ func TestBenchCountsWhatFailed(t *testing.T) {
 	err = b.pair(t.Context(), locker, "job")
 	require.ErrorIs(t, err, redlock.ErrTaken)
 	b.fail(err)
-	var out strings.Builder
-	require.NoError(t, b.write(&out))
 	assert.Equal(t, 1, b.Pairs)
-	assert.Contains(t, out.String(), "\n1 failed; the last:\n  redlock: \"job\" is held")
+	assert.Contains(t, show.BenchText(&b.BenchReport), "\n1 failed; the last:\n  redlock: \"job\" is held")
 }
 
 func TestBenchRefusesNonsense(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/cmd/redlock/internal/show"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -431,7 +432,7 @@ func TestRunDescribesItsFailuresInJSON(t *testing.T) {
 	assert.Equal(t, 193, status)
 	assert.Empty(t, stdout)
 	golden(t, "failure.json", stderr, "taken")
-	var got failure
+	var got show.FailureReport
 	require.NoError(t, json.Unmarshal([]byte(stderr), &got), stderr)
 	assert.Equal(t, 193, got.Error.Status)
 	assert.Regexp(t, "is held (or wanted )?by", got.Error.Message, "one refusal and the failure can decide it")

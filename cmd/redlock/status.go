@@ -82,3 +82,23 @@ func noQuorum(err error) bool {
 		errors.As(err, &failed) && failed.Refused == 0
 	return timedOut || errors.Is(err, redlock.ErrNoQuorum)
 }
+
+// outcome returns the word for an error that ends the program with a status.
+func outcome(err error, status int) string {
+	switch {
+	case errors.As(err, new(*interruption)):
+		return "interrupted"
+	case errors.Is(err, errRunningOut), errors.Is(err, redlock.ErrLost):
+		return "lost"
+	case noQuorum(err):
+		return "no_quorum"
+	case errors.Is(err, redlock.ErrTaken), errors.Is(err, context.DeadlineExceeded):
+		return "taken"
+	// Last: --conflict-exit-code can make these the status of what is above.
+	case status == exitUsage, status == exitRunUsage:
+		return "usage"
+	case status == exitNotFound, status == exitNotExecutable:
+		return "not_executable"
+	}
+	return "failed"
+}
