@@ -502,13 +502,15 @@ func TestAPauseCountsDownAndAppearsOnce(t *testing.T) {
 func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
 	b, found := exporter.NewBoard(), report(reached)
 	found.Members, found.Verdict = members, verdict
+	found.Verdict.AdviceRunFlags = "--ttl"
+	found.Assumes = []string{"DNS is quick"}
 	b.Examine(found)
 	page := tables(t, b.View("", ""))
 	assert.Contains(t, page["verdict"][1][1], "not in order")
 	assert.Equal(t, []string{"warning", "b:6379", "replica", "down", "refused"}, page["members"][2])
 	assert.Equal(t, []string{"node", "redis3:6379"}, page["members"][0])
 	assert.Equal(t, []string{"yes", "no", "no", "no", "unknown"}, column(page["survives"], 2))
-	assert.Equal(t, []string{"guard it", "--flag", "Option()"}, column(page["advice"], 2))
+	assert.Equal(t, []string{"guard it", "--flag", "--ttl", "Option()", "DNS is quick"}, column(page["advice"], 2))
 }
 
 func TestTheHeadlineSaysIfTheSetupCouldNotBeJudged(t *testing.T) {

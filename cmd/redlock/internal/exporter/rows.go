@@ -119,6 +119,12 @@ type labelledRow struct{ label, text string }
 
 func (r labelledRow) cells() []string { return []string{admin.LevelInfo.String(), r.label, r.text} }
 
+type assumptionRow string
+
+func (r assumptionRow) cells() []string {
+	return []string{"info assumption", "Assumes that", string(r)}
+}
+
 type findingRow struct {
 	level      admin.Level
 	what, text string
