@@ -5,8 +5,11 @@ package integration_test
 import (
 	"bufio"
 	"flag"
+	"fmt"
 	"net"
 	"os"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -99,6 +102,7 @@ func TestARecipeKeepsLocksThroughTheRestartAndCrashOfIndependentServers(t *testi
 }
 
 // holdThrough requires that a lock of the recipe's program and one of the command outlast each accident.
+// So must a waiter of either kind, and a job that is due during the accident.
 func (r *recipe) holdThrough(accidents ...func()) {
 	t := r.t
 	r.buildProgram()
@@ -111,13 +115,28 @@ func (r *recipe) holdThrough(accidents ...func()) {
 	require.NoError(t, err)
 	require.NoError(t, holder.Start())
 	require.True(t, bufio.NewScanner(out).Scan(), "the program has got no lock")
+	patience := "5s"
+	if option := regexp.MustCompile(`WithOutageTolerance\((\d+)`).FindStringSubmatch(r.blocks["go"][0]); option != nil {
+		patience = option[1] + "s"
+	}
+	callers := []*exec.Cmd{holder, r.start("exec ./program"), r.start("exec redlock run --outage-tolerance " + patience + " job -- true")}
 	time.Sleep(2 * time.Second) // for the locks to reach all servers
-	for _, accident := range accidents {
+	for i, accident := range accidents {
+		callers = append(callers, r.start(fmt.Sprintf("sleep 0.5; exec redlock run --once 50s --long-window --wait %s due%d -- true", patience, i)))
 		accident()
 		time.Sleep(r.duration("TTL")) // No lock lasts this long without a renewal.
 	}
 	require.NoError(t, in.Close())
-	assert.NoError(t, holder.Wait())
+	for _, caller := range callers {
+		assert.NoError(t, caller.Wait(), caller.Args)
+	}
+}
+
+func (r *recipe) start(line string) *exec.Cmd {
+	caller := r.command(line)
+	caller.Stderr = os.Stderr
+	require.NoError(r.t, caller.Start())
+	return caller
 }
 
 // withLock returns the server that has a role and the command's lock.

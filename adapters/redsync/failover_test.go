@@ -31,3 +31,11 @@ func TestTheFailoverGuardKeepsAForgottenMutexFromASecondHolder(t *testing.T) {
 		require.ErrorIs(t, rs.NewMutex("long", redsync.WithExpiry(time.Minute)).Lock(), redlock.ErrConfig)
 	})
 }
+
+func TestEightTriesASecondOutlastThePauseOfAFailoverDelay(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		rs := redsync.NewWithOptions(redigoPools(t, c, c.Dial), redlock.WithFailoverGuard(90*time.Second), redlock.WithFailoverDelay(20*time.Second))
+		defer rs.Close()
+		assert.InDelta(t, 118, timed(func() { locked(t, rs, redsync.WithTries(8*118)) }).Seconds(), 1)
+	})
+}
