@@ -38,6 +38,7 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		{moving, "check", 0, `(?s)\(both\).*verdict for the new list.*warning: assuming.*the new list is ready`},
 		{moving, "check --failover-guard 9s --failover-delay 20s --previous-failover-delay 0", 0, `delay 20s\nprevious list: .*delay 2s\n`},
 		{moving, "check --failover-guard 9s --failover-delay 20s --previous-failover-guard 0", 0, `delay 20s\nprevious list: .*restart guard 0s\n`},
+		{moving, "check --previous-failover-guard 9s", 0, `assumes .* on the previous list within 2s.*--previous-failover-delay`},
 		{moving, "check --json", 0, `"list":"new".*"move":{"ready":true}`},
 		{split, "inspect job", 0, `warning: each list has a holder of its own`},
 		{split, "list --json", 0, `"two_holders":true`},
