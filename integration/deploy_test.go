@@ -26,5 +26,5 @@ func requireFit(t *testing.T, addrs ...string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, a.Close()) })
 	levels, report := findings(t, a)
-	require.Equal(t, map[string]string{"uptime": "warning"}, levels, "%v", report.Findings)
+	require.Equal(t, map[string]string{"uptime": "info"}, levels, "%v", report.Findings)
 }
