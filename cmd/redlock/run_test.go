@@ -140,6 +140,7 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --try --conflict-exit-code 0 taken -- true", 0, ""},
 		{"run -- true", 196, "run: no name to lock"},
 		{"run job true", 196, `run: no command: put "--" before it`},
+		{"run --service --signal-program-only job -- true", 196, "give only one of --service"},
 		{"run job --", 196, `run: no command after "--"`},
 		{"run --nonsense job -- true", 196, "flag provided but not defined: --nonsense"},
 		{"run --ttl never job -- true", 196, "invalid value"},
