@@ -1,10 +1,10 @@
 # Five independent Redis masters, for development:
 #
-#   docker compose up -d            (or docker-compose)
-#   docker compose stop node3       see a lock survive the loss of a node
-#   docker compose down --volumes   remove them and their data
+#   make up                  docker compose up -d, or docker-compose up -d
+#   make stop NODES=node3    see a lock survive the loss of a node
+#   make down                remove them and their data
 #
-# Where no registry can be reached: make image, and then REDIS_IMAGE=go-redlock-test/redis:local.
+# Where no registry can be reached: make image && export REDIS_IMAGE=go-redlock-test/redis:local
 # The ports are published on the loopback interface only, as these nodes ask for no password.
 # This is no model for production: there, the five belong on five machines that do not fail together.
 

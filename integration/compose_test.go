@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,7 +25,7 @@ import (
 var composeCommands = [][]string{{"docker", "compose"}, {"docker-compose"}}
 
 // TestTheComposeFileRunsTheQuickStart starts the file that users are told to start, with what they have to start
-// it, and runs examples/quickstart on it.
+// it, and runs examples/quickstart and the README's first steps on it.
 func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
 	image, err := nodes.Image()
 	require.NoError(t, err)
@@ -50,7 +52,7 @@ func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
 
 func runQuickStart(t *testing.T, root string, command []string, image string) {
 	project := fmt.Sprintf("go-redlock-test-%d", os.Getpid())
-	env := append(os.Environ(), "REDIS_IMAGE="+image)
+	env := append(os.Environ(), "REDIS_IMAGE="+image, "COMPOSE_PROJECT_NAME="+project, "COMPOSE="+strings.Join(command, " "))
 	var addrs []string
 	for i := range 5 {
 		number, err := port.Reserve("127.0.0.1")
@@ -58,23 +60,22 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 		env = append(env, fmt.Sprintf("REDLOCK_PORT_%d=%d", i+1, number))
 		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(number))
 	}
-	compose := func(args ...string) (string, error) {
+	compose := func(target string) (string, error) {
 		// Not the test's context: it is over when the cleanup runs.
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) //nolint:usetesting // see above
 		defer cancel()
-		all := append(append([]string{}, command[1:]...), "-p", project, "-f", filepath.Join(root, "docker-compose.yml"))
-		cmd := exec.CommandContext(ctx, command[0], append(all, args...)...)
+		cmd := exec.CommandContext(ctx, "make", "-C", root, target)
 		cmd.Env = env
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
 	down := func() {
-		out, err := compose("down", "--volumes", "--remove-orphans")
+		out, err := compose("down")
 		assert.NoError(t, err, out)
 	}
 	t.Cleanup(down)
 
-	out, err := compose("up", "-d")
+	out, err := compose("up")
 	require.NoError(t, err, out)
 	for _, addr := range addrs {
 		require.Eventually(t, func() bool { return answers(addr) }, eventually, 50*time.Millisecond, "node at %s", addr)
@@ -94,6 +95,8 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 		}, eventually, 10*time.Millisecond, "a key is left on %s", addr)
 	}
 
+	followTheREADME(t, root, env, addrs)
+
 	down()
 	for _, addr := range addrs {
 		assert.False(t, answers(addr), "the node at %s is still there", addr)
@@ -101,6 +104,38 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 	left, err := exec.CommandContext(t.Context(), "docker", "volume", "ls", "-q", "--filter", "name="+project).Output()
 	require.NoError(t, err)
 	assert.Empty(t, strings.TrimSpace(string(left)), "volumes are left")
+}
+
+// codeBlock matches a block of Markdown, and captures its language and its code.
+var codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
+
+// composeAddr returns the address that the manual gives for a node of docker-compose.yml.
+func composeAddr(node int) string { return fmt.Sprint("localhost:", 6381+node) }
+
+// followTheREADME runs the blocks of "Take a lock" in one shell, with other ports and another folder.
+func followTheREADME(t *testing.T, root string, env, addrs []string) {
+	readme, err := os.ReadFile("../README.md")
+	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(readme), "\n## Take a lock\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	section = strings.ReplaceAll(section, "../hello", filepath.Join(t.TempDir(), "hello"))
+	for i, addr := range addrs {
+		section = strings.ReplaceAll(section, composeAddr(i), addr)
+	}
+	var script strings.Builder
+	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
+		language, code := match[1], match[2]
+		if language == "go" {
+			code = "cat >main.go <<'END'\n" + code + "END\n"
+		}
+		script.WriteString(code)
+	}
+	shell := exec.CommandContext(t.Context(), "bash", "-e", "-c", script.String())
+	shell.Dir = root
+	shell.Env = slices.Concat(env, []string{"REDLOCK_NODE_TIMEOUT=3s"}) // The machine may be busy.
+	out, err := shell.CombinedOutput()
+	require.NoError(t, err, string(out))
+	assert.Regexp(t, `(?s)(holding the lock.*){2}account:42: held by \S+ on 3 of 5 nodes`, string(out))
 }
 
 // ask sends one command to a node that is not of package nodes.

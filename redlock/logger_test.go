@@ -15,6 +15,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
 	"github.com/redquorum/go-redlock/redlock/internal/asynclog"
 	"github.com/redquorum/go-redlock/redlock/leader"
 	"github.com/redquorum/go-redlock/redlock/semaphore"
@@ -150,5 +151,21 @@ func TestALoggerThatBlocksCostsNoLockAndDropsNoLineSilently(t *testing.T) {
 		written := strings.Count(text.String(), "lock lost")
 		require.Less(t, written, losses)
 		require.Contains(t, text.String(), `the logger is too slow" lines=`+strconv.Itoa(losses-written))
+	})
+}
+
+func TestNewWarnsOfADefaultTTLThatItsGuardRefuses(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var log bytes.Buffer
+		c := newCluster(t, 1)
+		logger, guard := redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))), redlock.WithRestartGuard(5*time.Second)
+		require.NoError(t, newLocker(t, c, logger, guard, redlock.WithTTL(5*time.Second)).Close())
+		a, err := admin.New(c.Addrs(), logger, guard)
+		require.NoError(t, err)
+		require.NoError(t, a.Close())
+		require.Empty(t, log.String(), "the TTL fits, or no lock uses it")
+
+		require.NoError(t, newLocker(t, c, logger, guard).Close())
+		require.Regexp(t, `level=WARN .*WithRestartGuard\(5s\).*WithTTL\(10s\)`, log.String())
 	})
 }

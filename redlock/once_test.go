@@ -537,3 +537,19 @@ func TestAShortWindowOutlastsAPauseThatBeginsAgain(t *testing.T) {
 		require.True(t, ran)
 	})
 }
+
+// No token has a quorum, so nobody runs the job.
+func TestAJobThatIsCancelledAfterSplitVotesIsNoSkip(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.Node(0).Set(job, "the token of one rival", time.Hour)
+		c.Node(1).Set(job, "the token of another rival", time.Hour)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		time.AfterFunc(time.Second, cancel)
+		ran, err := newLocker(t, c).DoOnce(ctx, job, time.Minute, func(context.Context, *redlock.Lock) error { return nil })
+		assert.False(t, ran)
+		require.ErrorIs(t, err, context.Canceled)
+		require.NotErrorIs(t, err, redlock.ErrTaken)
+	})
+}

@@ -158,7 +158,7 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 	}
 	// The keys of a lock that has ended, as after WithMaxHold, may still keep others out.
 	time.Sleep(time.Until(lastRun.Add(s.minHold)))
-	// The release of a job's lock would leave the keys for one more wait.
+	// The release of a job's lock would leave the keys for as long as other replicas retry.
 	_ = term.Release(context.WithoutCancel(ctx)) // DoWith reports the outcome.
 	compat.Discard(s.locker, e.name, term.Token(), s.minHold, compat.Rules{})
 	return nil

@@ -22,7 +22,8 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a Locker for gocron.WithDistributedLocker or gocron.WithDistributedJobLocker.
-// After a run, the job stays locked until minHold after its start, and for one more wait at least.
+// One replica runs the job, and the others skip it until minHold after its start. Replicas retry for
+// half of minHold, and two seconds at most, so the job also stays locked for that long after its end.
 // minHold must be at least 500 ms. The package comment says how to choose it.
 //
 // NewLocker does not connect. It returns [redlock.ErrConfig] if an argument makes no sense.

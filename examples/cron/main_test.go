@@ -25,7 +25,7 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 		time.Sleep(time.Until(time.Date(year, month, day+1, 2, 59, 59, 0, time.Local)))
 		cluster := redlocktest.StartPiped(t, 3)
 		const guard = 10 * time.Second // The guard of run. On new nodes it delays the job by as much.
-		ctx, cancel := context.WithTimeout(t.Context(), guard+50*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), guard+10*time.Second)
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its replica were behind
 		var replicas sync.WaitGroup
@@ -37,7 +37,7 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 			replicas.Go(func() { assert.NoError(t, schedule(ctx, locker)) })
 		}
 		replicas.Wait()
-		onOneReplica(t.Context(), late, "report", 50*time.Second)
+		onOneReplica(t.Context(), late, "report", 10*time.Second)
 	})
 	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
 	require.Contains(t, output.String(), "writes the report")

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,12 +22,13 @@ type mutant struct {
 
 // mutants returns the patches of a work tree.
 func mutants(tree string) ([]mutant, error) {
-	paths, err := filepath.Glob(filepath.Join(tree, "internal", "testkit", "mutants", "*.patch"))
+	paths, err := fs.Glob(os.DirFS(tree), "internal/testkit/mutants/*.patch")
 	if err != nil {
 		return nil, err
 	}
 	var all []mutant
 	for _, path := range paths {
+		path = filepath.Join(tree, path)
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err

@@ -3,6 +3,7 @@ package repocheck_test
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -28,7 +29,7 @@ func consume(t *testing.T, files map[string]string) string {
 	version, _, _ = strings.Cut(version, "\n")
 
 	write("go.mod", "module example.com/consumer\n\ngo "+version+"\n\n"+
-		"require "+module+" v0.0.0\n\nreplace "+module+" => "+top+"\n")
+		"require "+module+" v0.0.0\n\nreplace "+module+" => "+strconv.Quote(top)+"\n")
 	write("go.sum", read("go.sum"))
 	for name, text := range files {
 		write(name, text)

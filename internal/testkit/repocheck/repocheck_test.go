@@ -31,6 +31,19 @@ func root(t *testing.T) string {
 	return dir
 }
 
+// glob returns the paths that match a pattern below the root, whose own path is no pattern.
+func glob(t *testing.T, pattern string) []string {
+	t.Helper()
+	top := root(t)
+	paths, err := fs.Glob(os.DirFS(top), pattern)
+	require.NoError(t, err)
+	require.NotEmpty(t, paths, pattern)
+	for i, path := range paths {
+		paths[i] = filepath.Join(top, filepath.FromSlash(path))
+	}
+	return paths
+}
+
 // A source is a Go file that is not a test. Build tags are ignored: what is true
 // of the repository is true on every platform.
 type source struct {

@@ -1,6 +1,8 @@
 package demo_test
 
 import (
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,13 +24,22 @@ func TestBrokenLockIsFoundOut(t *testing.T) {
 	assert.Contains(t, out.String(), "HELD TWICE: ", "the timeline does not show it")
 }
 
-func TestOutputFitsOnAScreen(t *testing.T) {
+func TestOutputFitsOnAScreenAndLooksAsInTheREADME(t *testing.T) {
 	var out strings.Builder
 	ok, err := demo.Run(t.Context(), demo.Options{Duration: 2 * time.Second, Out: &out})
 	require.NoError(t, err)
 	assert.True(t, ok)
 	for line := range strings.Lines(out.String()) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(strings.TrimRight(line, "\n")), 100, line)
+	}
+
+	readme, err := os.ReadFile("../../../../README.md")
+	require.NoError(t, err)
+	sample := regexp.MustCompile("(?s)```text\n(.+?)```").FindSubmatch(readme)
+	require.NotNil(t, sample)
+	varying := regexp.MustCompile(`[\d.]+s|[^A-Za-z]`) // times, bars and the states of nodes
+	for line := range strings.Lines(string(sample[1])) {
+		assert.Contains(t, varying.ReplaceAllString(out.String(), ""), varying.ReplaceAllString(line, ""))
 	}
 }
 
