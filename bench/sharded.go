@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -19,7 +20,7 @@ const (
 )
 
 // shardCounts are the sizes of the Redis Clusters.
-var shardCounts = []int{1, 3, 6}
+var shardCounts = []int{3, 6}
 
 func startSharded(lab *servers.Lab) (map[int][]string, error) {
 	masters := make(map[int][]string)
@@ -46,8 +47,10 @@ func openedGoRedisSharded(masters []string, goroutines int) opener {
 	}
 }
 
-// shardedCosts compares what the servers of each cluster count for a lock.
+// shardedCosts compares what the servers of the largest cluster count for a lock.
 func shardedCosts(ctx context.Context, sharded map[int][]string) (figures []figure, _ error) {
+	shards := slices.Max(shardCounts)
+	masters := sharded[shards]
 	for _, cost := range []struct {
 		title, counter, note string
 		perPair              float64
@@ -55,18 +58,15 @@ func shardedCosts(ctx context.Context, sharded map[int][]string) (figures []figu
 		{"round trips per operation", "total_writes_processed", "the servers' writes to a single caller", 2},
 		{"commands per lock", "total_commands_processed", "on all shards, including those within scripts", 1},
 	} {
-		for _, shards := range shardCounts {
-			masters := sharded[shards]
-			a, ourErr := countPerPair(ctx, openedOursSharded(masters), masters, cost.counter)
-			b, theirErr := countPerPair(ctx, openedGoRedisSharded(masters, 1), masters, cost.counter)
-			if err := errors.Join(ourErr, theirErr); err != nil {
-				return nil, err
-			}
-			figures = append(figures, figure{
-				title: fmt.Sprintf("%s, Redis Cluster of %d shard%s", cost.title, shards, plural(shards)),
-				ours:  fmt.Sprintf("%.1f", a/cost.perPair), theirs: fmt.Sprintf("%.1f", b/cost.perPair), ratio: ratio(b / a), note: cost.note,
-			})
+		a, ourErr := countPerPair(ctx, openedOursSharded(masters), masters, cost.counter)
+		b, theirErr := countPerPair(ctx, openedGoRedisSharded(masters, 1), masters, cost.counter)
+		if err := errors.Join(ourErr, theirErr); err != nil {
+			return nil, err
 		}
+		figures = append(figures, figure{
+			title: fmt.Sprintf("%s, Redis Cluster of %d shards", cost.title, shards),
+			ours:  fmt.Sprintf("%.1f", a/cost.perPair), theirs: fmt.Sprintf("%.1f", b/cost.perPair), ratio: ratio(b / a), note: cost.note,
+		})
 	}
 	return figures, nil
 }

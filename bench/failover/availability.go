@@ -203,7 +203,10 @@ func (s *subject) cell(began time.Time) string {
 	if open := time.Since(last); open < lockTTL {
 		outage = fmt.Sprintf("%.1f s", max(longest, open).Seconds())
 	}
-	return fmt.Sprintf("%d of %d; %s", held, len(s.holds), outage)
+	if lost := len(s.holds) - held; lost > 0 {
+		return fmt.Sprintf("%d lost; %s", lost, outage)
+	}
+	return outage
 }
 
 func (s *subject) close() {
