@@ -311,6 +311,9 @@ func TestDefaultsAreWhatTheyAreSaidToBe(t *testing.T) {
 		require.Equal(t, 10*time.Second-1600*time.Millisecond-2*time.Millisecond, k.Validity())
 		host, err := os.Hostname()
 		require.NoError(t, err)
+		if len(host) > 64 { // Linux allows no such name, but GitHub's Macs have them.
+			host = "unknown"
+		}
 		require.Equal(t, fmt.Sprintf("%s:%d", host, os.Getpid()), k.Owner())
 		before := commands(c)
 		require.Equal(t, []string{job}, c.Node(0).Keys(), "no prefix, no counter")
