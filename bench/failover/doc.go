@@ -30,7 +30,7 @@
 // Each library has two clients. Once the guard's first pause is over, the holder takes four locks,
 // spread over one renewal interval. Then the event begins, and for the next 60 s the other client
 // tries a fresh name every 200 ms, without waiting for its earlier attempts. A cell says how many of
-// the four locks are still held at the end, and gives the longest time without a grant of a fresh
+// the four locks are lost, if any, and gives the longest time without a grant of a fresh
 // name. That time includes the failover itself, and is about 0.2 s if nothing fails. "Never" means
 // that there was no grant in the last 10 s.
 //
