@@ -63,7 +63,7 @@ func contests(ctx context.Context, t *table, addrs []string, quick bool, progres
 		d = 60 * time.Millisecond
 	}
 	all := append([]peer{{nameOurs, openedOurs(addrs)}}, peers...)
-	for _, clients := range []int{2, 256} {
+	for _, clients := range []int{2, 32, 256} {
 		results, rates := make([]contest, len(all)), make([]float64, len(all))
 		for i, p := range all {
 			c, err := compete(ctx, p.open, clients, d, addrs)

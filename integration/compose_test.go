@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -123,6 +122,7 @@ func followTheREADME(t *testing.T, root string, env, addrs []string) {
 		section = strings.ReplaceAll(section, composeAddr(i), addr)
 	}
 	var script strings.Builder
+	script.WriteString("unset $(compgen -v REDLOCK_ | grep -v _PORT_); export REDLOCK_NODE_TIMEOUT=3s\n") // The machine may be busy.
 	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
 		language, code := match[1], match[2]
 		if language == "go" {
@@ -132,7 +132,7 @@ func followTheREADME(t *testing.T, root string, env, addrs []string) {
 	}
 	shell := exec.CommandContext(t.Context(), "bash", "-e", "-c", script.String())
 	shell.Dir = root
-	shell.Env = slices.Concat(env, []string{"REDLOCK_NODE_TIMEOUT=3s"}) // The machine may be busy.
+	shell.Env = env
 	out, err := shell.CombinedOutput()
 	require.NoError(t, err, string(out))
 	assert.Regexp(t, `(?s)(holding the lock.*){2}account:42: held by \S+ on 3 of 5 nodes`, string(out))
