@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,4 +66,14 @@ func TestACauseThatNodesShareIsGivenOnceEvenIfTheirTimesDiffer(t *testing.T) {
 	}}
 	require.EqualError(t, err, "redlock: the restart guard pauses new locks for another 2s to 12s, since the node may have forgotten some (a, c, e); "+
 		`the failover guard pauses new locks for another 2s to 1m0s, after a failover, a restart or its first use (b, d); cannot acquire "job"`)
+}
+
+func TestACauseThatNodesShareIsGivenOnceWithTheAddressesOfTheirNames(t *testing.T) {
+	refusedAt := func(host byte) error {
+		return &net.OpError{Op: "dial", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, host), Port: 1}, Err: errors.New("connection refused")}
+	}
+	err := &redlock.QuorumError{Op: "acquire", Names: []string{job}, Outcome: redlock.ErrNoQuorum, Quorum: 2, Nodes: []redlock.NodeError{
+		{Addr: "a:1", Err: refusedAt(1)}, {Addr: "b:1", Err: refusedAt(2)},
+	}}
+	require.EqualError(t, err, `redlock: connection refused at 192.0.2.1:1, 192.0.2.2:1 (a:1, b:1); cannot acquire "job"`)
 }
