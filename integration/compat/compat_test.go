@@ -33,6 +33,7 @@ var versions = []version{
 	{commit: "3daea266f5978e2c722b9b11570c5fa96e07e78b", queues: true, sharing: true, jobs: true, moves: true},
 	{commit: "d5578f833dd144b1234448342cd2cc8e94478766", queues: true, sharing: true, jobs: true, moves: true},
 	{commit: "4b7a2a4fdc6e346adeb5e9955f0b2261944d24ba", queues: true, sharing: true, jobs: true, moves: true},
+	{commit: "cd26d08d271ff1318dbf0ecda3beb6dc386a43e5", queues: true, sharing: true, jobs: true, moves: true},
 }
 
 func TestEarlierVersionsShareLocksQueuesAndCountersWithThisOne(t *testing.T) {
