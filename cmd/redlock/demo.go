@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/demo"
+	"github.com/redquorum/go-redlock/internal/settings"
 )
 
 // Nodes hang for longer than a node timeout.
@@ -30,13 +31,13 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 			if operands := after.operands(c); len(operands) > 0 {
 				return usage("demo: unexpected argument %s", quoteArgument(operands[0]))
 			}
-			options := demo.Options{Nodes: nodes(c, flagNodes), Duration: c.Duration("duration"), Out: c.Root().Writer}
+			options := demo.Options{Nodes: sourceOf(c).NodeLists(settings.Nodes), Duration: c.Duration("duration"), Out: c.Root().Writer}
 			if options.Duration < minDemo || options.Duration > maxDemo {
 				return usage("demo: duration of %v: want %v to %v", options.Duration, minDemo, maxDemo)
 			}
 			if len(options.Nodes) > 0 {
 				var err error
-				if options.Nodes, options.Reach, err = nodeOptions(ctx, c, logger(c), nil); err != nil {
+				if options.Nodes, options.Reach, err = nodeOptions(ctx, c, logger(c)); err != nil {
 					return err
 				}
 			}

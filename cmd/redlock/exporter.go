@@ -7,7 +7,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/exporter"
-	"github.com/redquorum/go-redlock/redlock"
 )
 
 func newExporter(after rest) *cli.Command {
@@ -31,11 +30,7 @@ says otherwise.`,
 			everyFlag(),
 		},
 		Action: func(ctx context.Context, c *cli.Command) error {
-			addrs, opts, err := nodeOptions(ctx, c, logger(c), nil)
-			if err != nil {
-				return err
-			}
-			locker, err := redlock.New(addrs, opts...)
+			locker, err := connect(ctx, c, logger(c), clientDefaults(c))
 			if err != nil {
 				return err
 			}

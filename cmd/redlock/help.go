@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/internal/settings"
 )
 
 const rootDescription = `Give the nodes with --nodes or in REDLOCK_NODES: one node, or an odd number of
@@ -51,7 +53,7 @@ func newHelp(after rest) *cli.Command {
 // unknownCommand returns the error for a name that is no subcommand, with the one that it resembles.
 func unknownCommand(root *cli.Command, name string) error {
 	for _, c := range root.VisibleCommands() {
-		if withinTypos(strings.ToLower(name), c.Name, max(1, len(c.Name)/4)) {
+		if settings.WithinTypos(strings.ToLower(name), c.Name, max(1, len(c.Name)/4)) {
 			return usage("unknown command %s; did you mean %q?", quoteArgument(name), c.Name)
 		}
 	}

@@ -2,29 +2,15 @@ package main
 
 import (
 	"strings"
+
+	"github.com/redquorum/go-redlock/internal/base/errtext"
 )
 
-// The limits of input are far above real use. The package comment states them.
-const (
-	maxPasswordFile = 1 << 20
-	maxTLSFile      = 8 << 20 // a system's whole bundle of certificates has less than 1 MiB
-	maxAnswer       = 1024    // bytes of the answer to a question
-	maxName         = 1024    // bytes of a user or server name, as in an address
-)
-
-// checkNameFlags refuses names that are too long among the flags that the library does not check.
-func checkNameFlags(c listFlags) error {
-	for _, flag := range []string{flagUser, flagTLSServerName} {
-		if len(c.value(flag)) > maxName {
-			return usage("--%s: longer than %d bytes", c.name(flag), maxName)
-		}
-	}
-	return nil
-}
+// maxAnswer is how many bytes the answer to a question may have.
+const maxAnswer = 1024
 
 // The limits of an error message, in bytes. One about the nodes has a cause for each of them.
 const (
-	maxWord         = 300
 	maxUsageMessage = 800
 	maxMessage      = 4000
 )
@@ -34,21 +20,11 @@ const (
 func shorten(text string, status int) string {
 	words := strings.Split(text, " ")
 	for i, word := range words {
-		words[i] = elide(word, maxWord)
+		words[i] = errtext.Elide(word, errtext.MaxWord)
 	}
 	limit := maxMessage
 	if status == exitUsage || status == exitRunUsage {
 		limit = maxUsageMessage
 	}
-	return elide(strings.Join(words, " "), limit)
-}
-
-// elide cuts text to at most limit bytes. It keeps both ends, where the subject and the cause are.
-func elide(text string, limit int) string {
-	const gap = "…"
-	if len(text) <= limit {
-		return text
-	}
-	half := (limit - len(gap)) / 2
-	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
+	return errtext.Elide(strings.Join(words, " "), limit)
 }

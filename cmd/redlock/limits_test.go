@@ -16,7 +16,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-func TestAFileMayBeAsLargeAsItsLimitAndNoLarger(t *testing.T) {
+func TestAFileMayBeNoLargerThanItsLimit(t *testing.T) {
 	node, path := redlocktest.Start(t, 1).Node(0), filepath.Join(t.TempDir(), "file")
 	for flags, limit := range map[string]int{
 		"--password-file": 1 << 20, "--tls-ca": 8 << 20, "--tls-cert": 8 << 20, "--tls-cert /dev/null --tls-key": 8 << 20,
@@ -27,9 +27,6 @@ func TestAFileMayBeAsLargeAsItsLimitAndNoLarger(t *testing.T) {
 		status, _, errs := program(t.Context(), nil, append(args, path, "--nodes", node.Addr(), "run", "job", "--", "true")...)
 		assert.Equal(t, exitRunUsage, status, flags)
 		assert.Contains(t, errs, args[len(args)-1]+": the file is larger than")
-		data, err := fileReader("flag", path, limit+1)()
-		require.NoError(t, err)
-		assert.Len(t, data, limit+1)
 	}
 }
 

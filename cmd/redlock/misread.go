@@ -4,14 +4,16 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/redquorum/go-redlock/internal/base/errtext"
+	"github.com/redquorum/go-redlock/internal/settings"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -28,7 +30,7 @@ func helpMeantForJob(c *cli.Command, args []string) bool {
 // flagIn returns the flag that a name spells, if any, and whether the name begins with a dash. Wikis and
 // chats turn "--" into a long dash, which the parser takes for the beginning of a name.
 func flagIn(c *cli.Command, name string) (flag string, dashed bool) {
-	name = trimStray(name)
+	name = settings.TrimStray(name)
 	word := trimDashes(name)
 	spelt, _, _ := strings.Cut(word, "=")
 	if slices.ContainsFunc(slices.Concat(c.Flags, c.Root().Flags), func(f cli.Flag) bool { return slices.Contains(f.Names(), spelt) }) {
@@ -45,7 +47,7 @@ func trimDashes(word string) string {
 // --once, say, every replica would run the job.
 func refuseFlagsAmongNames(c *cli.Command, names []string) error {
 	for _, name := range names {
-		if name = trimStray(name); trimDashes(name) == name {
+		if name = settings.TrimStray(name); trimDashes(name) == name {
 			continue // A glob can give thousands of names, and each search of the flags allocates.
 		}
 		if flag, _ := flagIn(c, name); flag != "" {
@@ -74,7 +76,7 @@ func swallowedFlag(c *cli.Command, value string) string {
 	if flag, dashed := flagIn(c, value); dashed && len(flag) > 1 {
 		return "--" + flag
 	}
-	value = trimStray(value)
+	value = settings.TrimStray(value)
 	if word := trimDashes(value); word != value && word != "" {
 		if flag, _ := flagIn(c, word[:1]); flag != "" {
 			return "-" + flag
@@ -83,16 +85,15 @@ func swallowedFlag(c *cli.Command, value string) string {
 	return ""
 }
 
-// unexpanded matches a variable or a command that nothing has replaced, as in a crontab's variables
-// or a container's arguments.
-var unexpanded = regexp.MustCompile(strings.Join([]string{
-	`\$[{(]\w`,       // ${app} and $(app)
-	`\B\$[A-Za-z_]`,  // $app, but not Report$Daily
-	`\$[A-Z_]{2,}\b`, // report$APP
-	"`",              // `app`
-	`\B%[A-Z_]{3,}%`, // %APP%, but not the escapes of a URL
-	`\{\{.+\}\}`,     // {{ .App }}, but not a cluster's {tag}
-}, "|"))
+// warnOfFlagsAsVariables warns of a variable that is named after one of the subcommand's flags, which has none.
+func warnOfFlagsAsVariables(c *cli.Command) {
+	for _, f := range c.Flags {
+		flag := f.Names()[0]
+		if f, ok := f.(cli.DocGenerationFlag); ok && len(f.GetEnvVars()) == 0 && os.Getenv(settings.Variable(flag)) != "" && !c.IsSet(flag) {
+			loggerAt(c, slog.LevelWarn).Warn("ignoring a variable, because this flag has none", "variable", settings.Variable(flag), "flag", "--"+flag)
+		}
+	}
+}
 
 // warnOfMisreadNames warns of the first name that was probably not meant as it stands. The command
 // line is valid, so it still runs.
@@ -102,7 +103,7 @@ func warnOfMisreadNames(c *cli.Command, log *slog.Logger, names []string) {
 		if doubt := doubtAbout(c, names, i); doubt != "" {
 			word, _, _ := strings.Cut(name, "=") // A password may follow, also in a stray URL.
 			word, _, _ = strings.Cut(word, "://")
-			log.Warn("locking a name that "+doubt, "name", elide(word, maxWord))
+			log.Warn("locking a name that "+doubt, "name", errtext.Elide(word, errtext.MaxWord))
 			return
 		}
 	}
@@ -112,9 +113,9 @@ func warnOfMisreadNames(c *cli.Command, log *slog.Logger, names []string) {
 func doubtAbout(c *cli.Command, names []string, i int) string {
 	name := names[i]
 	switch flag, dashed := flagIn(c, name); {
-	case name != trimStray(name):
+	case name != settings.TrimStray(name):
 		return "has a space, quotes or an invisible character at one end, so a client with the intended name can run at the same time"
-	case unexpanded.MatchString(name):
+	case settings.LooksUnexpanded(name):
 		return "seems to include a variable or a command that no shell has expanded"
 	case len(names) == 1: // The command needs a name, so the only one is no other kind of word.
 		return ""
@@ -122,9 +123,9 @@ func doubtAbout(c *cli.Command, names []string, i int) string {
 		return "looks like a flag; a flag begins with two plain hyphens"
 	case name == "true", name == "false":
 		return "looks like the value of a flag; write such values as in --fence=false"
-	case strings.HasPrefix(name, envPrefix) && strings.Contains(name, "="):
+	case strings.HasPrefix(name, settings.VariablePrefix) && strings.Contains(name, "="):
 		return "looks like a variable; set variables before the word redlock"
-	case i == 0 && c.IsSet(flagKeyPrefix) && c.String(flagKeyPrefix) == "" && strings.HasSuffix(name, ":"):
+	case i == 0 && c.IsSet(settings.KeyPrefix) && c.String(settings.KeyPrefix) == "" && strings.HasSuffix(name, ":"):
 		return "looks like the key prefix; put no space after --key-prefix="
 	}
 	if _, err := exec.LookPath(name); err == nil && i > 0 {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v3"
 
-	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -70,28 +69,29 @@ func TestAJobWithATTLOfTenSecondsSurvivesAStallOfThree(t *testing.T) {
 	})
 }
 
-func TestThePasswordInTheEnvironmentServesAddressesWithoutOne(t *testing.T) {
-	t.Setenv("REDLOCK_PASSWORD", "new")
-	t.Setenv("REDLOCK_PREVIOUS_PASSWORD", "old")
+func TestTheVariablesForWaitingServeOnlyRunsThatWait(t *testing.T) {
+	const both = "REDLOCK_OUTAGE_TOLERANCE=15s REDLOCK_WAIT_FOR_GUARD=true"
 	for _, test := range []struct {
-		flags, address string
-		previous       bool
-		want           string
+		env, flags string
+		tolerance  time.Duration
+		waits      bool
 	}{
-		{"", "a:1", false, ":new"},
-		{"", "a:1", true, ":old"},
-		{"--user ann", "a:1", false, "ann:new"},
-		{"", "redis://:its-own@a", false, ""},
+		{"", "", 5 * time.Second, false},
+		{both, "", 15 * time.Second, true},
+		{both, "--wait 1", 15 * time.Second, true},
+		{both, "--outage-tolerance 1s --wait-for-guard=false", time.Second, false},
+		{both, "--try", 5 * time.Second, false},
+		{both, "--wait 0", 5 * time.Second, false},
+		{both, "--try --wait-for-guard", 5 * time.Second, true},
+		{"REDLOCK_OUTAGE_TOLERANCE=15s REDLOCK_WAIT_FOR_GUARD=false", "--once 1m", 5 * time.Second, true},
+		{"REDLOCK_OUTAGE_TOLERANCE=0", "", 0, false},
+		{"REDLOCK_OUTAGE_TOLERANCE=-1s REDLOCK_WAIT_FOR_GUARD=yes", "", 5 * time.Second, false},
 	} {
-		address, err := pool.ParseAddress(test.address)
-		require.NoError(t, err)
-		list, got := listFlags{runnerOf(t, "", test.flags).Command, test.previous}, ""
-		if credentials := list.variableCredentials([]pool.Address{address}); credentials != nil {
-			user, password, _ := credentials(t.Context())
-			got = user + ":" + password
+		var c config.Locker
+		for _, o := range runnerOf(t, test.env, test.flags).lockOptions() {
+			c.Apply(o)
 		}
-		assert.Equal(t, test.want, got, test)
+		assert.Equal(t, test.tolerance, c.Lock.OutageTolerance, test)
+		assert.Equal(t, test.waits, c.Lock.WaitForGuard, test)
 	}
-	_, _, err := listFlags{Command: runnerOf(t, "", "--nodes a:1 --user ann").Command}.options(t.Context(), slog.Default())
-	require.NoError(t, err, "a user needs no password file then")
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/urfave/cli/v3"
+
+	"github.com/redquorum/go-redlock/internal/settings"
 )
 
 func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
@@ -19,6 +20,9 @@ func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
 		{"REDLOCK_FAILOVER", "", "REDLOCK_FAILOVER_GUARD or REDLOCK_FAILOVER_DELAY"},
 		{"REDLOCK_RESTART_GUARD_SECONDS", "", "REDLOCK_RESTART_GUARD"},
 		{"REDLOCK_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
+		{"REDLOCK_GUARD REDLOCK_WAIT_FOR_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
+		{"REDLOCK_WAIT_GUARD", "", "REDLOCK_WAIT_FOR_GUARD"},
+		{"REDLOCK_TOLERANCE", "", "REDLOCK_OUTAGE_TOLERANCE"},
 		{"REDLOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
 		{"REDLOCK_LOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
 		{"REDLOCK_NAMESPACE", "", "REDLOCK_KEY_PREFIX"},
@@ -31,7 +35,7 @@ func TestOnlyAMisspeltVariableOfAMissingSettingGetsAWarning(t *testing.T) {
 		{"REDLOCK_KEY_PREFIX REDLOCK_KEY_PREFIX2", "", ""},
 		{"REDLOCK_NAME REDLOCK_TOKEN REDLOCK_FENCING_TOKEN REDLOCK_TEST_BACKEND", "", ""},
 		{"REDLOCK_SERVICE_HOST REDLOCK_PORT REDLOCK_EXPORTER_PORT_9121_TCP REDLOCK_TLS_PORT REDLOCK_FAILOVER_PORT", "", ""},
-		{"REDLOCK REDLOCK_PASSWORD REDLOCK_BINARY REDLOCK_URL REDLOCK_TTL REDIS_NODES", "", ""},
+		{"REDLOCK REDLOCK_PASSWORD REDLOCK_BINARY REDLOCK_URL REDLOCK_TTL REDLOCK_WAIT REDIS_NODES", "", ""},
 	} {
 		var env []string
 		for name := range strings.FieldsSeq(test.names) {
@@ -71,21 +75,14 @@ func TestACommentInAKeyPrefixGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestEveryVariableIsNamedAfterItsFlagAndResemblesNoOther(t *testing.T) {
+func TestEverySettingButThePasswordHasAFlag(t *testing.T) {
+	flags := []string{settings.Password, settings.Previous + settings.Password, settings.TTL, settings.OutageTolerance, settings.WaitForGuard}
 	for _, f := range nodeFlags() {
-		flag := f.Names()[0]
-		assert.Contains(t, append(f.(cli.DocGenerationFlag).GetEnvVars(), variableOf(flagKeyPrefix), variableOf(previous+flagKeyPrefix)), variableOf(flag))
-		assert.Equal(t, []string{flag}, flagsMeantBy(variableOf(flag)))
+		flags = append(flags, f.Names()[0])
 	}
-}
-
-func FuzzAnAddedByteIsOneTypo(f *testing.F) {
-	f.Add("REDLOCK_", byte('_'), "NODES")
-	f.Fuzz(func(t *testing.T, before string, added byte, after string) {
-		right, wrong := before+after, before+string([]byte{added})+after
-		assert.False(t, withinTypos(right, wrong, 0))
-		assert.True(t, withinTypos(right, wrong, 1))
-		assert.True(t, withinTypos(wrong, right, 1))
-		assert.Equal(t, flagsMeantBy(wrong+"_"), flagsMeantBy(wrong+"__"))
-	})
+	assert.ElementsMatch(t, settings.All(), flags)
+	_, help, _ := program(t.Context(), nil, "help", "run")
+	for _, name := range []string{settings.KeyPrefix, settings.TTL, settings.OutageTolerance, settings.WaitForGuard} {
+		assert.Contains(t, help, "[$"+settings.Variable(name)+"]")
+	}
 }

@@ -18,7 +18,7 @@ func Once(window time.Duration) (first, last LockFunc) {
 	}
 	last = func(c *Lock) {
 		c.OutageTolerance = 0 // It has no effect, and so no value is wrong.
-		if c.TTL < minTTL {
+		if c.TTL < MinTTL {
 			c.TTL = c.Job().Hold()
 		}
 	}

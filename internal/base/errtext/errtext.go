@@ -40,3 +40,16 @@ func Join(errs []error) error {
 func OneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' }), " ")
 }
+
+// MaxWord is how many bytes of one word of the input a message repeats.
+const MaxWord = 300
+
+// Elide cuts text to at most limit bytes. It keeps both ends, where the subject and the cause are.
+func Elide(text string, limit int) string {
+	const gap = "…"
+	if len(text) <= limit {
+		return text
+	}
+	half := (limit - len(gap)) / 2
+	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
+}

@@ -511,6 +511,10 @@ func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
 	assert.Equal(t, []string{"node", "redis3:6379"}, page["members"][0])
 	assert.Equal(t, []string{"yes", "no", "no", "no", "unknown"}, column(page["survives"], 2))
 	assert.Equal(t, []string{"guard it", "--flag", "--ttl", "Option()", "DNS is quick"}, column(page["advice"], 2))
+
+	found.Verdict.AdviceEnv = "export A=1"
+	b.Examine(found)
+	assert.Equal(t, []string{"guard it", "export A=1", "Option()", "DNS is quick"}, column(tables(t, b.View("", ""))["advice"], 2))
 }
 
 func TestTheHeadlineSaysIfTheSetupCouldNotBeJudged(t *testing.T) {

@@ -119,11 +119,10 @@ type labelledRow struct{ label, text string }
 
 func (r labelledRow) cells() []string { return []string{admin.LevelInfo.String(), r.label, r.text} }
 
-type assumptionRow string
+// A codeRow has text that people copy.
+type codeRow labelledRow
 
-func (r assumptionRow) cells() []string {
-	return []string{"info assumption", "Assumes that", string(r)}
-}
+func (r codeRow) cells() []string { return []string{"info code", r.label, r.text} }
 
 type findingRow struct {
 	level      admin.Level

@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"bytes"
@@ -8,26 +8,25 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 )
 
-// tlsConfig returns nil unless a flag asks for more than rediss:// does.
-func tlsConfig(ctx context.Context, c listFlags, log *slog.Logger) (*tls.Config, error) {
-	ca, cert, key := c.value(flagTLSCA), c.value(flagTLSCert), c.value(flagTLSKey)
-	name, insecure := strings.TrimSpace(c.value(flagTLSServerName)), c.Bool(c.name(flagTLSInsecure))
+// tlsConfig returns nil unless a setting asks for more than rediss:// does.
+func (r listReader) tlsConfig(ctx context.Context) (*tls.Config, error) {
+	ca, cert, key := r.value(TLSCA), r.value(TLSCert), r.value(TLSKey)
+	name, insecure := strings.TrimSpace(r.value(TLSServerName)), r.isOn(r.name(TLSInsecure))
 	switch {
 	case cmp.Or(ca, cert, key, name) == "" && !insecure:
 		return nil, nil //nolint:nilnil // no configuration is a valid one
 	case insecure && ca != "":
-		return nil, usage("--%s would ignore --%s: give only one", c.name(flagTLSInsecure), c.name(flagTLSCA))
+		return nil, fmt.Errorf("%s would ignore %s: give only one", r.labelOf(TLSInsecure), r.labelOf(TLSCA))
 	case key != "" && cert == "":
-		return nil, usage("--%s needs --%s", c.name(flagTLSKey), c.name(flagTLSCert))
+		return nil, fmt.Errorf("%s needs %s", r.labelOf(TLSKey), r.labelOf(TLSCert))
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 	config.InsecureSkipVerify = insecure
 	if ca != "" {
-		roots, err := reloading(ctx, log, "--"+c.name(flagTLSCA), rootsLoader(c))
+		roots, err := reloading(ctx, r.logs, r.labelOf(TLSCA), r.rootsLoader())
 		if err != nil {
 			return nil, err
 		}
@@ -37,7 +36,7 @@ func tlsConfig(ctx context.Context, c listFlags, log *slog.Logger) (*tls.Config,
 		}
 	}
 	if cert != "" {
-		current, err := reloading(ctx, log, "--"+c.name(flagTLSCert)+" and --"+c.name(flagTLSKey), keyPairLoader(c))
+		current, err := reloading(ctx, r.logs, r.labelOf(TLSCert)+" and "+r.labelOf(TLSKey), r.keyPairLoader())
 		if err != nil {
 			return nil, err
 		}
@@ -66,9 +65,9 @@ func verifyServer(chain []*x509.Certificate, name string, roots *x509.CertPool) 
 	return nil
 }
 
-func rootsLoader(c listFlags) func() (*x509.CertPool, error) {
-	flag, path := c.name(flagTLSCA), c.value(flagTLSCA)
-	read := fileReader(flag, path, maxTLSFile)
+func (r listReader) rootsLoader() func() (*x509.CertPool, error) {
+	label, path := r.labelOf(TLSCA), r.value(TLSCA)
+	read := fileReader(label, path, maxTLSFile)
 	return func() (*x509.CertPool, error) {
 		data, err := read()
 		if err != nil {
@@ -78,20 +77,20 @@ func rootsLoader(c listFlags) func() (*x509.CertPool, error) {
 		if cert, err := x509.ParseCertificate(data); err == nil {
 			roots.AddCert(cert)
 		} else if !roots.AppendCertsFromPEM(cleanPEM(data)) {
-			return nil, fmt.Errorf("--%s: no certificate in %s: want PEM or DER", flag, path)
+			return nil, fmt.Errorf("%s: no certificate in %s: want PEM or DER", label, path)
 		}
 		return roots, nil
 	}
 }
 
 // keyPairLoader looks for the key in the certificate's file if it has none of its own.
-func keyPairLoader(c listFlags) func() (*tls.Certificate, error) {
-	certFlag, keyFlag := c.name(flagTLSCert), c.name(flagTLSKey)
-	certPath, keyPath := c.String(certFlag), c.String(keyFlag)
-	readCert := fileReader(certFlag, certPath, maxTLSFile)
+func (r listReader) keyPairLoader() func() (*tls.Certificate, error) {
+	certLabel, keyLabel := r.labelOf(TLSCert), r.labelOf(TLSKey)
+	certPath, keyPath := r.value(TLSCert), r.value(TLSKey)
+	readCert := fileReader(certLabel, certPath, maxTLSFile)
 	readKey := readCert
 	if keyPath != "" {
-		readKey = fileReader(keyFlag, keyPath, maxTLSFile)
+		readKey = fileReader(keyLabel, keyPath, maxTLSFile)
 	}
 	return func() (*tls.Certificate, error) {
 		cert, err := readCert()
@@ -110,8 +109,8 @@ func keyPairLoader(c listFlags) func() (*tls.Certificate, error) {
 		case bytes.Contains(key, []byte("ENCRYPTED")):
 			err = errors.New("the private key is encrypted; remove its passphrase with openssl pkey")
 		case keyPath == "" && !bytes.Contains(key, []byte("PRIVATE KEY")):
-			err = fmt.Errorf("the certificate's file has no private key in PEM, and --%s is missing", keyFlag)
+			err = fmt.Errorf("the certificate's file has no private key in PEM, and %s is missing", keyLabel)
 		}
-		return nil, fmt.Errorf("--%s and --%s: %w", certFlag, keyFlag, err)
+		return nil, fmt.Errorf("%s and %s: %w", certLabel, keyLabel, err)
 	}
 }

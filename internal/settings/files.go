@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"bytes"
@@ -8,35 +8,39 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"sync"
 	"unicode/utf16"
 
-	"github.com/urfave/cli/v3"
-
-	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/base/abandon"
 )
 
-// fileReader returns a function that reads the file that a flag names, of at most limit bytes. A
+// The limits of input are far above real use. The command's package comment states them.
+const (
+	maxPasswordFile = 1 << 20
+	maxTLSFile      = 8 << 20 // a system's whole bundle of certificates has less than 1 MiB
+	maxName         = 1024    // bytes of a user or server name, as in an address
+)
+
+// fileReader returns a function that reads the file that a setting names, of at most limit bytes. A
 // pipe is read only once. Errors omit the path, because people put the secret itself in its place.
-func fileReader(flag, path string, limit int) func() ([]byte, error) {
+func fileReader(label, path string, limit int) func() ([]byte, error) {
 	read := func() ([]byte, error) {
 		data, err := readAtMost(path, limit+1)
 		var failed *fs.PathError
 		switch {
 		case len(data) > limit:
-			return nil, fmt.Errorf("--%s: the file is larger than %d MiB", flag, limit>>20)
+			return nil, fmt.Errorf("%s: the file is larger than %d MiB", label, limit>>20)
 		case !errors.As(err, &failed):
 			return data, err
 		case strings.Contains(path, "-----BEGIN"):
-			return nil, fmt.Errorf("--%s: want a file name, not PEM text", flag)
-		case path != trimStray(path):
-			return nil, fmt.Errorf("--%s: %w; the file name has white space or quotes around it", flag, failed.Err)
+			return nil, fmt.Errorf("%s: want a file name, not PEM text", label)
+		case path != TrimStray(path):
+			return nil, fmt.Errorf("%s: %w; the file name has white space or quotes around it", label, failed.Err)
 		}
-		return nil, fmt.Errorf("--%s: cannot read the file: %w", flag, failed.Err)
+		return nil, fmt.Errorf("%s: cannot read the file: %w", label, failed.Err)
 	}
 	// Even Stat can block, so it belongs to the first read, which can be abandoned.
 	reader := sync.OnceValue(func() func() ([]byte, error) {
@@ -60,14 +64,14 @@ func readAtMost(path string, n int) ([]byte, error) {
 // reloading calls load, and returns a function that calls it again. That function falls back on the
 // last good value, so that a file that is being replaced does not cost a running job its lock.
 //
-// Only the first call is bounded by ctx. The library abandons a later one that blocks.
-func reloading[T any](ctx context.Context, log *slog.Logger, flags string, load func() (T, error)) (func() T, error) {
-	last, err := await(ctx, load)
+// Only the first call is bounded by ctx. Package pool abandons a later one that blocks.
+func reloading[T any](ctx context.Context, logs Logs, label string, load func() (T, error)) (func() T, error) {
+	last, err := abandon.Await(ctx, load)
 	switch {
 	case err != nil && errors.Is(err, context.Cause(ctx)):
-		return nil, fmt.Errorf("%s: still waiting for the end of the file: %w", flags, err)
+		return nil, fmt.Errorf("%s: still waiting for the end of the file: %w", label, err)
 	case err != nil:
-		return nil, usage("%w", err)
+		return nil, err
 	}
 	var mu sync.Mutex // guards last
 	return func() T {
@@ -75,7 +79,7 @@ func reloading[T any](ctx context.Context, log *slog.Logger, flags string, load 
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
-			log.Warn("using the previous contents of a file", "reason", err)
+			logs.Connections().Warn("using the previous contents of a file", "reason", err)
 		} else {
 			last = value
 		}
@@ -99,24 +103,15 @@ func decodeText(data []byte) string {
 
 // parsePassword returns the only line of a file. Spaces are part of the password, so a line of
 // white space is ignored only beside another line.
-func parsePassword(data []byte) (string, error) {
+func parsePassword(label string, data []byte) (string, error) {
 	lines := strings.FieldsFunc(decodeText(data), func(r rune) bool { return r == '\r' || r == '\n' })
 	if len(lines) > 1 {
 		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
 	}
 	if len(lines) != 1 {
-		return "", fmt.Errorf("--%s: want a file with exactly one line, the password", flagPasswordFile)
+		return "", fmt.Errorf("%s: want a file with exactly one line, the password", label)
 	}
 	return lines[0], nil
-}
-
-// passwordHint returns what to add to an error if a node has refused the password of a file. It
-// does not depend on the password, so that it gives nothing away.
-func passwordHint(c *cli.Command, err error) string {
-	if c.String(flagPasswordFile) == "" || refusal.Of(err) != refusal.LoggedOut {
-		return ""
-	}
-	return "\nSpaces and quotes in --" + flagPasswordFile + " are part of the password, also at the end of the line."
 }
 
 // cleanPEM undoes what editors, YAML and JSON do to PEM text: byte order marks, indentation, and
@@ -125,7 +120,7 @@ func cleanPEM(data []byte) []byte {
 	breaks := strings.NewReplacer(`\n`, "\n", `\r`, "\n", "\r", "\n")
 	var clean []byte
 	for line := range strings.Lines(breaks.Replace(decodeText(data))) {
-		if line = trimStray(line); line != "" {
+		if line = TrimStray(line); line != "" {
 			clean = append(clean, line+"\n"...)
 		}
 	}

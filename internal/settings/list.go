@@ -1,0 +1,242 @@
+package settings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// A List is one list of nodes, with its key prefix, its guards and the means to reach it.
+type List struct {
+	Addrs     []string
+	KeyPrefix string
+	Node      pool.Config
+}
+
+// Option returns the option that gives a Locker all of the list but its addresses.
+func (l *List) Option() config.Func {
+	return func(c *config.Locker) {
+		c.KeyPrefix = l.KeyPrefix
+		c.Node = l.Node
+	}
+}
+
+// Logs are where [Source.Lists] reports what is no error.
+type Logs struct {
+	// Warnings gets the settings that are valid, but probably not meant as they stand.
+	Warnings *slog.Logger
+	// Connections returns the logger for a file that a later connection cannot read.
+	Connections func() *slog.Logger
+}
+
+// A guardField is one of the durations on which all clients of a list must agree.
+type guardField struct {
+	name, option string
+	value        *time.Duration
+}
+
+func guardFields(n *pool.Config) []guardField {
+	return []guardField{
+		{RestartGuard, "WithRestartGuard", &n.RestartGuard},
+		{FailoverGuard, "WithFailoverGuard", &n.FailoverGuard},
+		{FailoverDelay, "WithFailoverDelay", &n.FailoverDelay},
+	}
+}
+
+// Preset sets what is given of the key prefix, the guards and the node timeout. A program's options
+// come after it, and then [Source.Lists].
+func (s *Source) Preset(c *config.Locker) {
+	c.KeyPrefix = s.Text(KeyPrefix)
+	for _, g := range guardFields(&c.Node) {
+		*g.value = s.Duration(g.name)
+	}
+	if s.Has(NodeTimeout) {
+		c.Node.Timeout = s.Duration(NodeTimeout)
+	}
+}
+
+// Lists returns the current list, and during a move the previous one. Both build on c, which has been
+// through [Source.Preset] and a program's options. Lists waits for files until ctx ends.
+func (s *Source) Lists(ctx context.Context, c *config.Locker, logs Logs) (current, previous *List, err error) {
+	s.warnOfMisspeltVariables(logs.Warnings)
+	s.warnOfMisreadPrefixes(logs.Warnings)
+	if err := s.MalformedForNodes(); err != nil {
+		return nil, nil, err
+	}
+	if err := s.contradiction(c); err != nil {
+		return nil, nil, err
+	}
+	current = &List{KeyPrefix: c.KeyPrefix, Node: c.Node}
+	if err := (listReader{Source: s, logs: logs}).complete(ctx, current); err != nil {
+		return nil, nil, err
+	}
+	warnOfIgnoredDatabase(logs.Warnings, current.Addrs)
+	if previous, err = s.previousList(ctx, c, logs); err != nil {
+		return nil, nil, err
+	}
+	s.warnOfHalfAMove(logs.Warnings)
+	return current, previous, nil
+}
+
+// contradiction returns an error if an option has changed a variable's value that all clients must
+// share. Whichever prevailed, the Locker would not exclude the clients that follow the other.
+func (s *Source) contradiction(c *config.Locker) error {
+	const remedy = "all clients must agree, so remove one of the two"
+	if s.Has(KeyPrefix) && s.Text(KeyPrefix) != c.KeyPrefix {
+		return fmt.Errorf("WithKeyPrefix(%.40q) contradicts %s; %s", c.KeyPrefix, Variable(KeyPrefix), remedy)
+	}
+	for _, g := range guardFields(&c.Node) {
+		if s.Has(g.name) && s.Duration(g.name) != *g.value {
+			return fmt.Errorf("%s(%v) contradicts %s=%v; %s", g.option, *g.value, Variable(g.name), s.Duration(g.name), remedy)
+		}
+	}
+	if c.Previous != nil && s.isMoving() {
+		return fmt.Errorf("WithPrevious contradicts %s; %s", Variable(Previous+Nodes), remedy)
+	}
+	return nil
+}
+
+// NameVariables returns the text of an error of [config.Locker.Validate] about either list, in which
+// the variables stand in place of the options whose values they have given.
+func (s *Source) NameVariables(text string, previous bool) string {
+	r := listReader{Source: s, previous: previous}
+	var pairs []string
+	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}) {
+		if name := r.name(g.name); s.Has(name) {
+			pairs = append(pairs, fmt.Sprintf("%s(%v)", g.option, s.Duration(name)), fmt.Sprintf("%s=%v", Variable(name), s.Duration(name)))
+		}
+	}
+	if name := r.name(KeyPrefix); s.Has(name) {
+		pairs = append(pairs, "WithKeyPrefix(", Variable(name)+" (")
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// NodeVariables names the variables that have the addresses.
+func (s *Source) NodeVariables() string {
+	if s.isMoving() {
+		return Variable(Nodes) + " and " + Variable(Previous+Nodes)
+	}
+	return Variable(Nodes)
+}
+
+// A listReader reads the settings that describe one list of nodes.
+type listReader struct {
+	*Source
+	previous bool // the list is the one from which the clients are moving
+	logs     Logs
+}
+
+// name returns the setting from which the list takes a value.
+func (r listReader) name(setting string) string {
+	if r.previous && r.GivesPrevious(setting) {
+		return Previous + setting
+	}
+	return setting
+}
+
+func (r listReader) value(setting string) string   { return r.Text(r.name(setting)) }
+func (r listReader) labelOf(setting string) string { return r.label(r.name(setting)) }
+
+// complete adds the addresses to a list, and the credentials and TLS unless options have set them.
+func (r listReader) complete(ctx context.Context, l *List) (err error) {
+	for _, setting := range []string{User, TLSServerName} { // Package pool does not check these.
+		if len(r.value(setting)) > maxName {
+			return fmt.Errorf("%s: longer than %d bytes", r.labelOf(setting), maxName)
+		}
+	}
+	if l.Addrs, err = r.addresses(); err != nil {
+		return err
+	}
+	if err := r.checkKeyPrefix(); err != nil {
+		return err
+	}
+	if l.Node.Credentials == nil {
+		if l.Node.Credentials, err = r.credentials(ctx, l.Addrs); err != nil {
+			return err
+		}
+	}
+	if l.Node.TLS == nil {
+		l.Node.TLS, err = r.tlsConfig(ctx)
+	}
+	return err
+}
+
+func (r listReader) addresses() ([]string, error) {
+	addrs, err := pool.SplitAddresses(r.NodeLists(r.name(Nodes))...)
+	switch {
+	case err != nil && r.flags == nil && !r.previous: // previousList names its own setting.
+		return nil, fmt.Errorf("%s: %w", Variable(Nodes), err)
+	case err != nil || len(addrs) > 0:
+		return addrs, err
+	case r.flags == nil:
+		return nil, errors.New("no nodes: set " + Variable(Nodes))
+	}
+	return nil, fmt.Errorf("no nodes: give --%s or set %s", Nodes, Variable(Nodes))
+}
+
+// checkKeyPrefix refuses the stray characters that environment files leave in a variable. Either
+// keeping or trimming them could select other keys than the other clients use, and give a lock two
+// holders.
+func (r listReader) checkKeyPrefix() error {
+	name := r.name(KeyPrefix)
+	prefix := r.Text(name)
+	if r.isFlag(name) || prefix == TrimStray(prefix) {
+		return nil
+	}
+	if before, _, found := strings.Cut(prefix, "="); found { // A second assignment may be a password.
+		prefix = before + "=…"
+	}
+	remedy := "remove that"
+	if r.flags != nil {
+		remedy += ", or use --" + name + " if it is meant"
+	}
+	return fmt.Errorf("%s is %+.300q, with a space, quotes or an invisible character at one end; %s", Variable(name), prefix, remedy)
+}
+
+// credentials returns those of the list, or nil. A script may set the variables for the user and the
+// password only to build its URLs, so a password in an address prevails over them.
+func (r listReader) credentials(ctx context.Context, addrs []string) (pool.CredentialsFunc, error) {
+	inAnAddress := func(has func(pool.Address) bool) bool {
+		return slices.ContainsFunc(addrs, func(addr string) bool {
+			a, _ := pool.ParseAddress(addr) // SplitAddresses has accepted it.
+			return has(a)
+		})
+	}
+	user, hasOwn := r.value(User), inAnAddress(func(a pool.Address) bool { return a.Password() != "" })
+	password := func() string { return r.value(Password) }
+	switch {
+	case r.value(PasswordFile) != "" && hasOwn:
+		return nil, fmt.Errorf("%s: an address has credentials, too; remove them, and name a user with %s", r.labelOf(PasswordFile), r.labelOf(User))
+	case r.value(PasswordFile) != "":
+		var err error
+		if password, err = reloading(ctx, r.logs, r.labelOf(PasswordFile), r.passwordLoader()); err != nil {
+			return nil, err
+		}
+	case r.value(Password) != "" && !hasOwn:
+	case user != "" && !inAnAddress(func(a pool.Address) bool { return a.User == user }):
+		return nil, fmt.Errorf("%s needs %s or %s", r.labelOf(User), r.labelOf(PasswordFile), Variable(r.name(Password)))
+	default:
+		return nil, nil
+	}
+	return func(context.Context) (string, string, error) { return strings.TrimSpace(user), password(), nil }, nil
+}
+
+func (r listReader) passwordLoader() func() (string, error) {
+	label := r.labelOf(PasswordFile)
+	read := fileReader(label, r.value(PasswordFile), maxPasswordFile)
+	return func() (string, error) {
+		data, err := read()
+		if err != nil {
+			return "", err
+		}
+		return parsePassword(label, data)
+	}
+}

@@ -1,0 +1,174 @@
+package settings
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// listsOf returns the lists that some variables give a program whose options have made node.
+func listsOf(t *testing.T, node pool.Config, variables map[string]string) (current, previous *List) {
+	t.Helper()
+	s, silent := &Source{variables: variables}, slog.New(slog.DiscardHandler)
+	current, previous, err := s.Lists(t.Context(), &config.Locker{Node: node}, Logs{silent, func() *slog.Logger { return silent }})
+	require.NoError(t, err)
+	return current, previous
+}
+
+// loginOf returns "user:password", or "" if the list relies on its addresses.
+func loginOf(t *testing.T, l *List) string {
+	t.Helper()
+	if l.Node.Credentials == nil {
+		return ""
+	}
+	user, password, err := l.Node.Credentials(t.Context())
+	require.NoError(t, err)
+	return user + ":" + password
+}
+
+func TestThePasswordInTheEnvironmentServesAddressesWithoutOne(t *testing.T) {
+	list, old := listsOf(t, pool.Config{}, map[string]string{Nodes: "a:1", Password: "new", Previous + Nodes: "b:1", Previous + Password: "old"})
+	assert.Equal(t, ":new", loginOf(t, list))
+	assert.Equal(t, ":old", loginOf(t, old))
+	list, _ = listsOf(t, pool.Config{}, map[string]string{Nodes: "a:1", User: "ann", Password: "new"})
+	assert.Equal(t, "ann:new", loginOf(t, list))
+	list, _ = listsOf(t, pool.Config{}, map[string]string{Nodes: "redis://:its-own@a", Password: "new"})
+	assert.Empty(t, loginOf(t, list))
+}
+
+func TestOptionsForCredentialsAndTLSPrevailExceptOverThoseOfThePreviousList(t *testing.T) {
+	options := pool.Config{
+		Credentials: func(context.Context) (string, string, error) { return "code", "token", nil },
+		TLS:         &tls.Config{MinVersion: tls.VersionTLS13},
+	}
+	variables := map[string]string{Nodes: "a:1", Password: "new", TLSCA: "/none", Previous + Nodes: "b:1"}
+	list, old := listsOf(t, options, variables)
+	for _, l := range []*List{list, old} {
+		assert.Equal(t, "code:token", loginOf(t, l))
+		assert.Same(t, options.TLS, l.Node.TLS)
+	}
+	variables[Previous+Password] = "old"
+	variables[Previous+TLSCA] = ""
+	_, old = listsOf(t, options, variables)
+	assert.Equal(t, ":old", loginOf(t, old))
+	assert.Nil(t, old.Node.TLS)
+}
+
+func TestAFileMayBeAsLargeAsItsLimit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte("four"), 0o600))
+	data, err := fileReader("file", path, 4)()
+	require.NoError(t, err)
+	assert.Equal(t, "four", string(data))
+}
+
+func TestNoVariableResemblesAnother(t *testing.T) {
+	for _, name := range All() {
+		assert.Equal(t, []string{name}, meantBy(Variable(name)))
+	}
+}
+
+func TestThePasswordFileIsReadAgainHoweverItWasSaved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(path, []byte("old"), 0o600))
+	list, _ := listsOf(t, pool.Config{}, map[string]string{Nodes: "a:1", User: "ann", PasswordFile: path})
+	for _, test := range []struct{ saved, want string }{
+		{"a b \n", "a b "},
+		{"\ufeffc\r\n\r\n", "c"},
+		{"\xff\xfed\x00\n\x00", "d"},
+		{"", "d"},
+		{"two\nlines", "d"},
+		{" \ne\n \t\n", "e"},
+		{" \n", " "},
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(test.saved), 0o600))
+		assert.Equal(t, "ann:"+test.want, loginOf(t, list))
+	}
+}
+
+// saveCertificate saves a new certificate for "node" and its key, with a BOM, CRLF and indentation.
+func saveCertificate(t *testing.T, path string) *x509.Certificate {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	template := &x509.Certificate{DNSNames: []string{"node"}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	require.NoError(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	require.NoError(t, err)
+	text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) +
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	require.NoError(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n  ")), 0o600))
+	cert, err := x509.ParseCertificate(der)
+	require.NoError(t, err)
+	return cert
+}
+
+func TestCertificatesAreReadAgainAndServersVerified(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "both.pem")
+	old := saveCertificate(t, path)
+	list, _ := listsOf(t, pool.Config{}, map[string]string{Nodes: "a:1", TLSCA: path, TLSCert: path})
+	config := list.Node.TLS
+	verify := func(name string, chain ...*x509.Certificate) error {
+		return config.VerifyConnection(tls.ConnectionState{ServerName: name, PeerCertificates: chain})
+	}
+	require.NoError(t, verify("node", old))
+	renewed := saveCertificate(t, path)
+	require.NoError(t, verify("node", renewed))
+	require.Error(t, verify("node", old))
+	require.Error(t, verify("other", renewed))
+	require.Error(t, verify("", renewed))
+	pair, err := config.GetClientCertificate(&tls.CertificateRequestInfo{
+		Version: tls.VersionTLS13, SignatureSchemes: []tls.SignatureScheme{tls.Ed25519},
+	})
+	require.NoError(t, err)
+	assert.Equal(t, [][]byte{renewed.Raw}, pair.Certificate)
+}
+
+func FuzzADayAddsTwentyFourHours(f *testing.F) {
+	for _, seed := range []string{"12h", "0.5s", "2562047h", "5min", "-1h"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if got, err := ParseDuration("1d" + text); err == nil {
+			want, err := time.ParseDuration(strings.TrimSpace("24h" + text))
+			require.NoError(t, err)
+			assert.Equal(t, want, got)
+		}
+	})
+}
+
+func FuzzFilesLoseTheirCarriageReturns(f *testing.F) {
+	f.Add([]byte("\xff\xfea\x00\r\x00\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		password, err := parsePassword("file", data)
+		assert.Equal(t, err != nil, password == "")
+		assert.NotContains(t, password+string(cleanPEM(data)), "\r")
+	})
+}
+
+func FuzzAnAddedByteIsOneTypo(f *testing.F) {
+	f.Add("REDLOCK_", byte('_'), "NODES")
+	f.Fuzz(func(t *testing.T, before string, added byte, after string) {
+		right, wrong := before+after, before+string([]byte{added})+after
+		assert.False(t, WithinTypos(right, wrong, 0))
+		assert.True(t, WithinTypos(right, wrong, 1))
+		assert.True(t, WithinTypos(wrong, right, 1))
+		assert.Equal(t, meantBy(wrong+"_"), meantBy(wrong+"__"))
+	})
+}

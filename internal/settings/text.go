@@ -1,0 +1,88 @@
+package settings
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// IsBareNumber reports whether a duration lacks its unit.
+func IsBareNumber(text string) bool { return regexp.MustCompile(`^\d*\.?\d+$`).MatchString(text) }
+
+// ParseDuration extends [time.ParseDuration] by surrounding white space, and by a leading number of
+// days, of 24 hours each.
+func ParseDuration(text string) (time.Duration, error) {
+	text = strings.TrimSpace(text)
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, nil
+	}
+	malformed := errors.New("want a duration such as 30s or 1h30m; the units are ms, s, m, h and d")
+	if text == "" { // Most settings are missing, and must not cost a regular expression.
+		return 0, malformed
+	}
+	if IsBareNumber(text) {
+		return 0, fmt.Errorf("missing unit: write %.20ss for seconds", text)
+	}
+	parts := regexp.MustCompile(`^(\d*\.?\d+)d(\d.*)?$`).FindStringSubmatch(text)
+	if parts == nil {
+		return 0, malformed
+	}
+	asHours, errDays := time.ParseDuration(parts[1] + "h")
+	remainder, err := time.ParseDuration("0s" + parts[2])
+	if errDays != nil || err != nil || asHours > (math.MaxInt64-remainder)/24 {
+		return 0, malformed
+	}
+	return 24*asHours + remainder, nil
+}
+
+// TrimStray removes white space, quotes and invisible characters from both ends of text.
+func TrimStray(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool {
+		return unicode.In(r, unicode.White_Space, unicode.Quotation_Mark, unicode.Cc, unicode.Cf)
+	})
+}
+
+// LooksUnexpanded reports whether text has a variable or a command that nothing has replaced, as in
+// a crontab's variables or a container's arguments.
+func LooksUnexpanded(text string) bool {
+	return strings.ContainsAny(text, "$`%{") && regexp.MustCompile(strings.Join([]string{
+		`\$[{(]\w`,       // ${app} and $(app)
+		`\B\$[A-Za-z_]`,  // $app, but not Report$Daily
+		`\$[A-Z_]{2,}\b`, // report$APP
+		"`",              // `app`
+		`\B%[A-Z_]{3,}%`, // %APP%, but not the escapes of a URL
+		`\{\{.+\}\}`,     // {{ .App }}, but not a cluster's {tag}
+	}, "|")).MatchString(text)
+}
+
+// exceedsAPrefix reports whether a value has the signs of a comment or of another assignment, which
+// crontabs and environment files keep as part of it. A prefix such as "team#1:" has none.
+func exceedsAPrefix(value string) bool { return regexp.MustCompile(`\s|\W#|^=`).MatchString(value) }
+
+// IsPlainPrefix reports whether a key prefix can be shown as it is, and given in its variable without
+// an error or a warning.
+func IsPlainPrefix(prefix string) bool {
+	hidden := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
+	return prefix == TrimStray(prefix) && !strings.ContainsFunc(prefix, hidden) && !LooksUnexpanded(prefix) && !exceedsAPrefix(prefix)
+}
+
+// WithinTypos reports whether at most n typos turn a into b. A typo adds, drops or replaces a byte,
+// or swaps two neighbours.
+func WithinTypos(a, b string, n int) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	switch {
+	case a == "" || b == "":
+		return len(a)+len(b) <= n
+	case n == 0:
+		return false
+	}
+	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
+	return WithinTypos(a[1:], b, n-1) || WithinTypos(a, b[1:], n-1) || WithinTypos(a[1:], b[1:], n-1) ||
+		swapped && WithinTypos(a[2:], b[2:], n-1)
+}

@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/decide/outage"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// sharedSettings are what all clients of a list should have in common, apart from the nodes. A guard
+// or delay of 0 is off.
+type sharedSettings struct {
+	keyPrefix                                  string
+	restartGuard, failoverGuard, failoverDelay time.Duration
+	ttl, tolerance                             time.Duration
+	waitForGuard                               bool
+}
+
+// currentSettings returns those of a configuration. Clients without a guard or a TTL have different
+// defaults, of which the library's makes for the shorter pause.
+func currentSettings(c *config.Locker) sharedSettings {
+	s := sharedSettings{
+		keyPrefix:    c.KeyPrefix,
+		restartGuard: c.Node.RestartGuard, failoverGuard: c.Node.FailoverGuard, failoverDelay: c.Node.FailoverDelay,
+		ttl: c.Lock.TTL, tolerance: c.Lock.OutageTolerance, waitForGuard: c.Lock.WaitForGuard,
+	}
+	if c.Lock.Origins.TTL == config.FromDefault && shortestGuard(c) == 0 {
+		s.ttl = redlock.DefaultTTL
+	}
+	return s
+}
+
+// advisedSettings returns the current settings with a guard added, unless that is the zero guard, and
+// with each value raised that is too short. Given as the current ones, they are returned unchanged.
+func advisedSettings(servers []*server, added guard) sharedSettings {
+	c, failover := servers[0].config, failoverOf(servers)
+	s := currentSettings(c)
+	if failover.outlastsHolder(s.ttl) {
+		s.ttl = outage.TTLToSurvive(failover.allowed)
+	}
+	if failover.outlastsWaiter(s.tolerance) {
+		s.tolerance = outage.ToleranceFor(failover.allowed)
+	}
+	longestLock := max(s.ttl, c.Lock.MinHold)
+	cover := func(length time.Duration) time.Duration {
+		if length >= longestLock {
+			return length
+		}
+		return refusal.RoundUp(longestLock)
+	}
+	// A new guard must be as long as the other one, which may allow for locks that Check does not see.
+	if s.failoverGuard > 0 || added == failoverGuard {
+		s.failoverGuard = cover(cmp.Or(s.failoverGuard, c.Node.RestartGuard))
+		if slices.ContainsFunc(servers, (*server).needsTag) {
+			s.keyPrefix = slots.WithTag(s.keyPrefix)
+		}
+	}
+	if s.restartGuard > 0 || added == restartGuard {
+		s.restartGuard = cover(cmp.Or(s.restartGuard, c.Node.FailoverGuard))
+		s.waitForGuard = s.waitForGuard || c.Lock.Origins.WaitForGuard == config.FromDefault
+	}
+	return s
+}
+
+// adviseSettings returns all shared settings for a shell and for Go, or nothing if none should change.
+// It also returns nothing if the servers or the key prefix must be put right first.
+func adviseSettings(servers []*server, added guard) (variables, options string) {
+	c := servers[0].config
+	obstacle := func(n *server) bool {
+		return replies(n) && (!showsInfo(n) || n.opaque() || n.isReplica() && !n.Clustered || n.refusesGuard() && !n.covered())
+	}
+	if !slices.ContainsFunc(servers, replies) || slices.ContainsFunc(servers, obstacle) || !settings.IsPlainPrefix(c.KeyPrefix) {
+		return "", ""
+	}
+	current, advised := currentSettings(c), advisedSettings(servers, added)
+	if advised == current {
+		return "", ""
+	}
+	var lines, calls []string
+	if shortestGuard(c) > 0 && (advised.restartGuard != current.restartGuard || advised.failoverGuard != current.failoverGuard) {
+		lines = append(lines, "# If clients are running, give all of them the guard before any gets the TTL.")
+	}
+	if advised.keyPrefix != current.keyPrefix {
+		lines = append(lines, "# If clients are running, the new key prefix needs a move, or a lock can get two holders.")
+	}
+	for _, s := range advised.spell(c.Lock.Origins) {
+		lines = append(lines, "export "+settings.Variable(s.name)+"="+s.shell)
+		calls = append(calls, s.call())
+	}
+	return strings.Join(lines, "\n") + "\n", strings.Join(calls, ", ")
+}
+
+// A spelling is one setting with its value, as a shell and Go want it.
+type spelling struct{ name, option, shell, code string }
+
+func (s spelling) flag() string { return "--" + s.name + " " + s.shell }
+func (s spelling) call() string { return "redlock." + s.option + "(" + s.code + ")" }
+
+// spell leaves out the settings that have their defaults, unless the user has given them. It always
+// leaves out an empty key prefix, which may only have been forgotten here, while the clients have one.
+func (s sharedSettings) spell(origins config.Origins) (all []spelling) {
+	add := func(needed bool, setting spelling) {
+		if needed {
+			all = append(all, setting)
+		}
+	}
+	add(s.keyPrefix != "", spellKeyPrefix(s.keyPrefix))
+	add(s.restartGuard > 0, restartGuard.spell(s.restartGuard))
+	add(s.failoverGuard > 0, failoverGuard.spell(s.failoverGuard))
+	add(s.failoverDelay > 0, spellDuration(settings.FailoverDelay, "WithFailoverDelay", s.failoverDelay))
+	add(true, spellTTL(s.ttl))
+	add(s.tolerance != redlock.DefaultOutageTolerance || origins.OutageTolerance != config.FromDefault,
+		spellDuration(settings.OutageTolerance, "WithOutageTolerance", s.tolerance))
+	waits := strconv.FormatBool(s.waitForGuard)
+	add(s.waitForGuard || origins.WaitForGuard != config.FromDefault, spelling{settings.WaitForGuard, "WithWaitForGuard", waits, waits})
+	return all
+}
+
+func (g guard) spell(length time.Duration) spelling { return spellDuration(g.name, g.option, length) }
+
+func spellTTL(ttl time.Duration) spelling { return spellDuration(settings.TTL, "WithTTL", ttl) }
+
+// spellDuration is exact, so that a value which stays does not contradict that of the clients.
+func spellDuration(name, option string, d time.Duration) spelling {
+	switch {
+	case d%time.Second == 0:
+		return spelling{name, option, fmt.Sprintf("%ds", d/time.Second), fmt.Sprintf("%d*time.Second", d/time.Second)}
+	case d%time.Millisecond == 0:
+		return spelling{name, option, fmt.Sprintf("%dms", d/time.Millisecond), fmt.Sprintf("%d*time.Millisecond", d/time.Millisecond)}
+	}
+	return spelling{name, option, fmt.Sprintf("%dns", d), fmt.Sprintf("%d*time.Nanosecond", d)}
+}
+
+// spellKeyPrefix adds quotes only if a shell needs them, because some environment files keep them.
+func spellKeyPrefix(prefix string) spelling {
+	s := spelling{settings.KeyPrefix, "WithKeyPrefix", prefix, strconv.Quote(prefix)}
+	if strings.Trim(strings.ToLower(prefix), "abcdefghijklmnopqrstuvwxyz0123456789:._/-") != "" {
+		s.shell = shellQuoted(prefix)
+	}
+	return s
+}
+
+func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -1,0 +1,147 @@
+package admin
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin/internal/probe"
+)
+
+// serversWith returns servers that forget their locks in a restart, and the configuration that
+// NewFromEnv makes of some variables, such as "TTL=10s KEY_PREFIX=lock:".
+func serversWith(t *testing.T, nodes int, variables string, changes ...change) []*server {
+	t.Helper()
+	for _, name := range settings.All() {
+		if !strings.HasPrefix(name, settings.Previous) {
+			t.Setenv(settings.Variable(name), "")
+		}
+	}
+	for entry := range strings.FieldsSeq("NODES=unused:1 " + variables) {
+		name, value, _ := strings.Cut(entry, "=")
+		t.Setenv(settings.VariablePrefix+name, strings.Trim(value, "'"))
+	}
+	l, err := redlock.NewFromEnv()
+	require.NoError(t, err)
+	defer l.Close()
+	f := soundFacts(nodes)
+	f.config, f.Info["aof_enabled"] = *node.SetOf(l).Locker, "0"
+	return f.servers(changes)
+}
+
+// advisedVariables returns those of a verdict as serversWith takes them.
+func advisedVariables(v Verdict) string {
+	return strings.Join(strings.Fields(regexp.MustCompile(`#.*|export REDLOCK_`).ReplaceAllString(v.AdviceEnv, "")), " ")
+}
+
+var (
+	quickSentinels   = watched(5 * time.Second)
+	defaultSentinels = watched(30 * time.Second)
+)
+
+func unchanged(*facts) {}
+
+func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
+	for _, test := range []struct {
+		nodes       int
+		servers     change
+		given, want string
+	}{
+		{1, unchanged, "", "FAILOVER_GUARD=10s TTL=10s"},
+		{1, unchanged, "TTL=30s KEY_PREFIX=lock:", "KEY_PREFIX=lock: FAILOVER_GUARD=30s TTL=30s"},
+		{1, unchanged, "TTL=1500ms OUTAGE_TOLERANCE=5s WAIT_FOR_GUARD=0", "FAILOVER_GUARD=2s TTL=1500ms OUTAGE_TOLERANCE=5s WAIT_FOR_GUARD=false"},
+		{1, unchanged, "FAILOVER_GUARD=5s", ""},
+		{1, unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=2s", ""},
+		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m", "FAILOVER_GUARD=60s FAILOVER_DELAY=20s TTL=60s OUTAGE_TOLERANCE=40s"},
+		{1, clustered, "KEY_PREFIX=lock:", "KEY_PREFIX='{lock}:' FAILOVER_GUARD=10s TTL=10s"},
+		{1, defaultSentinels, "", "FAILOVER_GUARD=90s TTL=90s OUTAGE_TOLERANCE=40s"},
+		{1, defaultSentinels, "FAILOVER_GUARD=1h", "FAILOVER_GUARD=3600s TTL=90s OUTAGE_TOLERANCE=40s"},
+		{1, quickSentinels, "FAILOVER_GUARD=1h TTL=5m OUTAGE_TOLERANCE=1m", ""},
+		{1, quickSentinels, "RESTART_GUARD=10s", "RESTART_GUARD=20s FAILOVER_GUARD=20s TTL=20s OUTAGE_TOLERANCE=15s WAIT_FOR_GUARD=true"},
+		{3, quickSentinels, "", "FAILOVER_GUARD=20s TTL=20s"},
+		{3, unchanged, "RESTART_GUARD=10s", "RESTART_GUARD=10s TTL=10s WAIT_FOR_GUARD=true"},
+		{3, unchanged, "RESTART_GUARD=10s WAIT_FOR_GUARD=false", ""},
+	} {
+		got := advisedVariables(judge(serversWith(t, test.nodes, test.given, test.servers), nil, false))
+		assert.Equal(t, test.want, got, test.given)
+		if got != "" {
+			servers := serversWith(t, test.nodes, got, test.servers)
+			v := judge(servers, nil, false)
+			assert.Empty(t, v.AdviceEnv+v.AdviceFlags+v.AdviceRunFlags+v.AdviceGo, "after %s", got)
+			assert.Empty(t, listFindings(servers), "after %s", got)
+		}
+	}
+}
+
+func TestTheAdviceForGoHasTheValuesOfTheVariables(t *testing.T) {
+	v := judge(serversWith(t, 1, "KEY_PREFIX=it's: RESTART_GUARD=10s", quickSentinels, clustered), nil, false)
+	assert.Equal(t, `# If clients are running, give all of them the guard before any gets the TTL.
+# If clients are running, the new key prefix needs a move, or a lock can get two holders.
+export REDLOCK_KEY_PREFIX='{it'\''s}:'
+export REDLOCK_RESTART_GUARD=20s
+export REDLOCK_FAILOVER_GUARD=20s
+export REDLOCK_TTL=20s
+export REDLOCK_OUTAGE_TOLERANCE=15s
+export REDLOCK_WAIT_FOR_GUARD=true
+`, v.AdviceEnv)
+	assert.Equal(t, `redlock.WithKeyPrefix("{it's}:"), redlock.WithRestartGuard(20*time.Second), redlock.WithFailoverGuard(20*time.Second), `+
+		`redlock.WithTTL(20*time.Second), redlock.WithOutageTolerance(15*time.Second), redlock.WithWaitForGuard(true)`, v.AdviceGo)
+}
+
+func TestCheckWithholdsVariablesThatCouldMislead(t *testing.T) {
+	for name, servers := range map[string]change{
+		"unreachable":      fails(probe.Failures{Reach: io.EOF}),
+		"no INFO":          fails(probe.Failures{Info: denied}),
+		"INFO of a proxy":  fails(probe.Failures{Confirmation: redis.Error("NOGUARD")}),
+		"a Sentinel":       shows("redis_mode", "sentinel"),
+		"a replica":        shows("role", "slave"),
+		"a refused guard":  fails(probe.Failures{Scripts: redis.Error("NOGUARD"), Guardable: redis.Error("NOGUARD")}),
+		"a second setting": func(f *facts) { f.config.KeyPrefix = "lock: REDLOCK_PASSWORD=hunter2" },
+	} {
+		v := judge(serversWith(t, 1, "FAILOVER_GUARD=10s TTL=30s", servers), nil, false)
+		assert.Empty(t, v.AdviceEnv, name)
+		assert.NotContains(t, fmt.Sprint(v), "hunter2")
+	}
+	moving := judge(serversWith(t, 1, ""), nil, true)
+	assert.Empty(t, moving.AdviceEnv)
+	assert.Equal(t, "--failover-guard 10s", moving.AdviceFlags)
+}
+
+func TestCheckRefutesOnlyTheSettingsThatItWasGiven(t *testing.T) {
+	for _, test := range []struct {
+		servers     change
+		given, want string
+	}{
+		{unchanged, "FAILOVER_GUARD=10s TTL=11s", `info: ttl: .* 11s .* 10s.*`},
+		{unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=20s", `info: failover: .* 20s.* 10s.* 3s.* to 90s`},
+		{quickSentinels, "FAILOVER_GUARD=20s TTL=10s", `info: failover: .* 6.5s.* to 20s`},
+		{quickSentinels, "FAILOVER_GUARD=10s TTL=10s", ``}, // delayFinding warns of that.
+		{quickSentinels, "FAILOVER_GUARD=20s OUTAGE_TOLERANCE=8s", `info: tolerance: .* 6.5s.* 8s.* to 15s`},
+		{defaultSentinels, "FAILOVER_GUARD=90s", ``},
+		{defaultSentinels, "", ``},
+	} {
+		var found []string
+		for _, f := range listFindings(serversWith(t, 1, test.given, test.servers)) {
+			found = append(found, strings.TrimPrefix(f.String(), "node0: "))
+		}
+		assert.Regexp(t, "^"+test.want+"$", strings.Join(found, "\n"), test.given)
+	}
+}
+
+func TestOnlyTheTTLOfAnOptionWidensTheFindingAboutUptime(t *testing.T) {
+	n := serversWith(t, 1, "TTL=5m", shows("uptime_in_seconds", "120"))[0]
+	assert.Zero(t, n.restartFinding())
+	n.config.Lock.Origins.TTL = config.FromOption
+	assert.Equal(t, LevelWarning, n.restartFinding().Level)
+}

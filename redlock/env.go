@@ -1,0 +1,89 @@
+package redlock
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/base/errtext"
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/settings"
+)
+
+// fileTimeout is how long NewFromEnv waits for files that block, such as a pipe without a writer.
+const fileTimeout = 15 * time.Second
+
+// NewFromEnv is [New] with the nodes and the settings of the command's [variables], so that programs and
+// jobs share one set of them. "redlock check" prints the values that suit your servers, such as:
+//
+//	export REDLOCK_KEY_PREFIX=lock:
+//	export REDLOCK_FAILOVER_GUARD=10s
+//	export REDLOCK_TTL=10s
+//
+// Only REDLOCK_NODES is required. NewFromEnv reads the variables once, but password and certificate files
+// again for each connection. It waits up to 15 s for a file that blocks. The flags of a "redlock run"
+// around the program do not reach it; only variables do.
+//
+// An option may set what no variable does. It must not contradict a variable about the key prefix, a
+// guard, the failover delay or a move, because the Locker would not exclude the other clients. For all
+// else, the option prevails. If neither sets the TTL, it is that of "redlock run": 30 s, or the guard if
+// that is shorter.
+//
+// NewFromEnv returns ErrConfig, with the name of the variable, for a contradiction or a wrong value. It
+// only warns of a wrong REDLOCK_OUTAGE_TOLERANCE or REDLOCK_WAIT_FOR_GUARD, and of a variable that looks
+// misspelt. These warnings go to [WithLogger], or else to [slog.Default].
+//
+// [variables]: https://github.com/redquorum/go-redlock/blob/main/docs/reference.md#flags
+func NewFromEnv(opts ...Option) (*Locker, error) {
+	env, c := settings.ForProgram(), defaults()
+	env.Preset(&c)
+	ignored := env.ApplyWaiting(&c.Lock)
+	if err := env.ApplyTTL(&c.Lock); err != nil {
+		return nil, config.Errorf("%v", err)
+	}
+	if err := applyOptions(&c, opts); err != nil {
+		return nil, err
+	}
+
+	var l *Locker // It is set before the first connection opens.
+	logs := settings.Logs{Warnings: c.Logger, Connections: func() *slog.Logger { return l.log }}
+	if c.Logger == nil || c.Logger == config.NoLogger { // A misspelt guard must not pass in silence.
+		logs.Warnings = slog.Default()
+	}
+	settings.WarnOfIgnored(logs.Warnings, ignored...)
+	addrs, err := addLists(&c, env, logs)
+	if err != nil {
+		return nil, err
+	}
+	if c.Lock.Origins.TTL == config.FromDefault {
+		c.Lock.TTL = settings.DefaultTTL(c.GuardLengths()...)
+	}
+	if err := c.Validate(); err != nil {
+		return nil, config.Errorf("%s", env.NameVariables(errtext.Of(err), false))
+	}
+	if l, err = newOnAddresses(&c, addrs); err != nil {
+		return nil, config.Errorf("%s: %s", env.NodeVariables(), errtext.Of(err))
+	}
+	return l, nil
+}
+
+// addLists completes c with how to reach the nodes, and with the previous list. It returns the addresses.
+func addLists(c *config.Locker, env *settings.Source, logs settings.Logs) ([]string, error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), fileTimeout, fmt.Errorf("gave up after %v", fileTimeout))
+	defer cancel()
+	current, previous, err := env.Lists(ctx, c, logs)
+	if err != nil {
+		return nil, config.Errorf("%v", err)
+	}
+	c.Apply(current.Option())
+	if previous == nil {
+		return current.Addrs, nil
+	}
+	old, err := New(previous.Addrs, previous.Option())
+	if err != nil {
+		return nil, config.Errorf("%s: %s", settings.Variable(settings.Previous+settings.Nodes), env.NameVariables(errtext.Of(err), true))
+	}
+	c.Apply(WithPrevious(old))
+	return current.Addrs, old.Close()
+}
