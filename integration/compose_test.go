@@ -125,8 +125,10 @@ func followTheREADME(t *testing.T, root string, env, addrs []string) {
 	script.WriteString("unset $(compgen -v REDLOCK_ | grep -v _PORT_); export REDLOCK_NODE_TIMEOUT=3s\n") // The machine may be busy.
 	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
 		language, code := match[1], match[2]
-		if language == "go" {
+		if strings.HasPrefix(code, "package main") {
 			code = "cat >main.go <<'END'\n" + code + "END\n"
+		} else if language == "go" {
+			continue // TestTheFirstPagesWorkInOneShellOnNewServers puts such lines into the program.
 		}
 		script.WriteString(code)
 	}

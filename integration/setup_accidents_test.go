@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -107,7 +106,7 @@ func (r *recipe) holdThrough(accidents ...func()) {
 	t := r.t
 	r.buildProgram()
 	// The program ends with its input, unless it loses its lock. So does the command around it.
-	holder := r.command("exec redlock run --wait-for-guard job -- ./program")
+	holder := r.command("exec redlock run job -- ./program")
 	holder.Stderr = os.Stderr
 	in, err := holder.StdinPipe()
 	require.NoError(t, err)
@@ -115,14 +114,10 @@ func (r *recipe) holdThrough(accidents ...func()) {
 	require.NoError(t, err)
 	require.NoError(t, holder.Start())
 	require.True(t, bufio.NewScanner(out).Scan(), "the program has got no lock")
-	patience := "5s"
-	if option := regexp.MustCompile(`WithOutageTolerance\((\d+)`).FindStringSubmatch(r.blocks["go"][0]); option != nil {
-		patience = option[1] + "s"
-	}
-	callers := []*exec.Cmd{holder, r.start("exec ./program"), r.start("exec redlock run --outage-tolerance " + patience + " job -- true")}
+	callers := []*exec.Cmd{holder, r.start("exec ./program"), r.start("exec redlock run job -- true")}
 	time.Sleep(2 * time.Second) // for the locks to reach all servers
 	for i, accident := range accidents {
-		callers = append(callers, r.start(fmt.Sprintf("sleep 0.5; exec redlock run --once 50s --long-window --wait %s due%d -- true", patience, i)))
+		callers = append(callers, r.start(fmt.Sprintf("sleep 0.5; exec redlock run --once 50s --long-window --wait ${REDLOCK_OUTAGE_TOLERANCE:-5s} due%d -- true", i)))
 		accident()
 		time.Sleep(r.duration("TTL")) // No lock lasts this long without a renewal.
 	}

@@ -39,6 +39,7 @@ type verdict struct {
 	Failover   string `json:"failover"`
 	Flush      string `json:"flush"`
 	FullMemory string `json:"full_memory"`
+	AdviceEnv  string `json:"advice_env"`
 }
 
 func TestTheRecipeForOneRedisWorks(t *testing.T) {
@@ -65,6 +66,10 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 		require.NoError(c, err, printed)
 		assert.Equal(c, shapeOf(sample), shapeOf(printed))
 	}, eventually, time.Second)
+
+	byDNS := readRecipe(t, "A failover by DNS")
+	byDNS.dir, byDNS.local = r.dir, r.local
+	byDNS.requireAdvice("unset REDLOCK_OUTAGE_TOLERANCE; " + strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
@@ -157,9 +162,20 @@ func readRecipe(t *testing.T, heading string) *recipe {
 // settings returns the lines of the recipe's redis.conf.
 func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0], "\n") }
 
-// follow runs the recipe's program on its new servers, and then checks them with its variables.
+// requireAdvice requires that check prints the recipe's variables, after a line that takes some of them away.
+func (r *recipe) requireAdvice(forget string) {
+	_, want, _ := strings.Cut(r.blocks["sh"][0], "\n")      // The first line has the nodes.
+	require.EventuallyWithT(r.t, func(c *assert.CollectT) { // New servers need some seconds to find each other.
+		out, _ := r.shell(forget + "; redlock check")
+		assert.Equal(c, want, strings.Join(regexp.MustCompile(`(?m)^export .*\n`).FindAllString(out, -1), ""), out)
+	}, 2*eventually, time.Second)
+}
+
+// follow has check advise the recipe's variables on its new servers. Then it runs the recipe's program,
+// and checks the servers with those variables.
 func (r *recipe) follow(want verdict) {
 	t := r.t
+	r.requireAdvice("unset REDLOCK_{RESTART_GUARD,FAILOVER_GUARD,TTL,OUTAGE_TOLERANCE,WAIT_FOR_GUARD}")
 	r.buildProgram()
 	out, err := r.shell("./program")
 	require.NoError(t, err, out)
@@ -177,19 +193,14 @@ func (r *recipe) follow(want verdict) {
 	}, 2*eventually, time.Second)
 }
 
-// buildProgram builds the README's program with the recipe's Locker, which must agree with the recipe's
-// variables. Its work is to inspect its own lock, and to wait for the end of its input.
+// buildProgram builds the README's program with its call of NewFromEnv. Its work is to inspect its own lock, and to wait for the end of its input.
 func (r *recipe) buildProgram() {
-	options := regexp.MustCompile(`With(TTL|Failover|Restart)(\w*)\((\d+)\*time.Second\)`).FindAllStringSubmatch(r.blocks["go"][0], -1)
-	require.GreaterOrEqual(r.t, len(options), 2, "a recipe sets the TTL and a guard")
-	for _, option := range options {
-		assert.Regexp(r.t, `REDLOCK_`+strings.ToUpper(option[1]+`_?`+option[2])+`=`+option[3]+`s `, r.blocks["sh"][0])
-	}
 	readme, err := os.ReadFile("../README.md")
 	require.NoError(r.t, err)
 	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(string(readme))
 	require.NotNil(r.t, parts, "the README has no program")
-	source := strings.Replace(parts[1], `"log/slog"`, `"os"; "os/exec"`, 1) + r.local.Replace(r.blocks["go"][0]) + parts[2] + `
+	fromEnv := regexp.MustCompile(`\tlocker, err := redlock.NewFromEnv.*\n`).Find(readme)
+	source := strings.Replace(parts[1], `"time"`, `"os"; "os/exec"`, 1) + string(fromEnv) + parts[2] + `
 		work := exec.CommandContext(ctx, "sh", "-c", "redlock inspect account:42 && exec cat")
 		work.Stdin, work.Stdout, work.Stderr = os.Stdin, os.Stdout, os.Stderr
 		return work.Run()` + parts[3]
@@ -207,8 +218,7 @@ func (r *recipe) shell(line string) (output string, err error) {
 func (r *recipe) command(line string) *exec.Cmd {
 	path, err := command()
 	require.NoError(r.t, err)
-	exports := strings.TrimSuffix(r.local.Replace(r.blocks["sh"][0]), "redlock check\n")
-	shell := exec.CommandContext(r.t.Context(), "bash", "-e", "-c", exports+line)
+	shell := exec.CommandContext(r.t.Context(), "bash", "-e", "-c", r.local.Replace(r.blocks["sh"][0])+line)
 	shell.Dir = r.dir
 	shell.Env = []string{"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"), "SSL_CERT_FILE=" + filepath.Join(r.dir, certs.CAFile)}
 	return shell

@@ -51,8 +51,9 @@
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
 // repeated.
 //
-// While a guard pauses new locks, a Locker waits, so the job runs late, and once. An
-// Elector does not wait: if no replica leads, the runs during the pause are skipped and logged.
+// While a guard pauses new locks, a Locker waits, so the job runs late. One that is due during the
+// failover delay can run twice, once with each master. An Elector does not wait: if no replica leads,
+// the runs during the pause are skipped and logged.
 //
 // When a leader steps down, it keeps its lock until the minimum hold after its last run is over,
 // and a follower takes over a few round trips later. Until then the followers return ErrTaken, and

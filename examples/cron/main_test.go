@@ -24,7 +24,7 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 		year, month, day := time.Now().Date()
 		time.Sleep(time.Until(time.Date(year, month, day+1, 2, 59, 59, 0, time.Local)))
 		cluster := redlocktest.StartPiped(t, 3)
-		const guard = 10 * time.Second // The guard of run. On new nodes it delays the job by as much.
+		const guard = 10 * time.Second // On new nodes it delays the job by as much.
 		ctx, cancel := context.WithTimeout(t.Context(), guard+10*time.Second)
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its replica were behind

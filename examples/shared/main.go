@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log"
-	"os"
 	"sync"
 
 	"github.com/redquorum/go-redlock/redlock"
@@ -21,7 +20,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	locker, err := redlock.New([]string{os.Getenv("REDLOCK_NODES")})
+	locker, err := redlock.NewFromEnv()
 	if err != nil {
 		return err
 	}
