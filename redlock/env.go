@@ -31,8 +31,8 @@ const fileTimeout = 15 * time.Second
 // that is shorter.
 //
 // NewFromEnv returns ErrConfig, with the name of the variable, for a contradiction or a wrong value. It
-// only warns of a wrong REDLOCK_OUTAGE_TOLERANCE or REDLOCK_WAIT_FOR_GUARD, and of a variable that looks
-// misspelt. These warnings go to [WithLogger], or else to [slog.Default].
+// only warns of a wrong REDLOCK_OUTAGE_TOLERANCE or REDLOCK_WAIT_FOR_GUARD, of a variable that looks
+// misspelt, and of a TTL that outlasts a guard. These warnings go to [WithLogger], or else to [slog.Default].
 //
 // [variables]: https://github.com/redquorum/go-redlock/blob/main/docs/reference.md#flags
 func NewFromEnv(opts ...Option) (*Locker, error) {
@@ -51,7 +51,7 @@ func NewFromEnv(opts ...Option) (*Locker, error) {
 	if c.Logger == nil || c.Logger == config.NoLogger { // A misspelt guard must not pass in silence.
 		logs.Warnings = slog.Default()
 	}
-	settings.WarnOfIgnored(logs.Warnings, ignored...)
+	settings.WarnOfIgnored(logs.Warnings, ignored)
 	addrs, err := addLists(&c, env, logs)
 	if err != nil {
 		return nil, err
@@ -61,6 +61,10 @@ func NewFromEnv(opts ...Option) (*Locker, error) {
 	}
 	if err := c.Validate(); err != nil {
 		return nil, config.Errorf("%s", env.NameVariables(errtext.Of(err), false))
+	}
+	if err := c.CheckGuards(&c.Lock); err != nil {
+		logs.Warnings.Warn(refusedDefaults, "reason", env.NameVariables(errtext.Of(err), false))
+		c.NoDefaultsWarning = true
 	}
 	if l, err = newOnAddresses(&c, addrs); err != nil {
 		return nil, config.Errorf("%s: %s", env.NodeVariables(), errtext.Of(err))

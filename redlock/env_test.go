@@ -54,7 +54,7 @@ func TestNewFromEnvNamesTheVariableThatItRefuses(t *testing.T) {
 		{"NODES=redis://:hunter2@a:port", nil, "REDLOCK_NODES: node 1"},
 		{"RESTART_GUARD=20", nil, "REDLOCK_RESTART_GUARD: missing unit"},
 		{"RESTART_GUARD=-1s", nil, "REDLOCK_RESTART_GUARD=-1s: not between"},
-		{"FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing"},
+		{"FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing without REDLOCK_FAILOVER_GUARD"},
 		{"NODE_TIMEOUT=0", nil, "REDLOCK_NODE_TIMEOUT=0s: not between"},
 		{"TTL=1ms", nil, "REDLOCK_TTL: not between"},
 		{"TTL=10s REDLOCK_PASSWORD=hunter2", nil, "REDLOCK_TTL: want a duration"},
@@ -117,14 +117,14 @@ func TestAMoveByVariablesKeepsTheKeyPrefixAndTheDialerOfOptions(t *testing.T) {
 }
 
 func TestNewFromEnvWarnsEvenWithoutALogger(t *testing.T) {
-	export(t, "NODES=a:1", "GUARD=10s", "OUTAGE_TOLERANCE=15")
+	export(t, "NODES=a:1", "KEY_PREFX=lock:", "OUTAGE_TOLERANCE=15", "RESTART_GUARD=10s", "TTL=30s")
 	var own, fallback strings.Builder
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&fallback, nil)))
 	lockerFromEnv(t)
 	lockerFromEnv(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&own, nil))))
 	for _, log := range []string{own.String(), fallback.String()} {
-		assert.Regexp(t, `^.*REDLOCK_OUTAGE_TOLERANCE: missing unit.*\n.*misspelt.*=REDLOCK_GUARD .*\n$`, log)
+		assert.Regexp(t, `^.*REDLOCK_OUTAGE_TOLERANCE: missing unit.*\n.*misspelt.*=REDLOCK_KEY_PREFX .*\n.*REDLOCK_RESTART_GUARD=10s.*REDLOCK_TTL=30s.*\n$`, log)
 	}
 }
 

@@ -40,15 +40,18 @@ func jobRecipes(t *testing.T) []jobRecipe {
 		require.NotNil(t, block, heading)
 		return strings.Fields(strings.NewReplacer("export REDLOCK_", "", "'", "").Replace(string(block[1])))
 	}
-	slow := outage.OfSentinels(30 * time.Second)
-	ttl, tolerance := outage.TTLToSurvive(slow).String(), outage.ToleranceFor(slow).String()
+	advised := func(failover time.Duration) []string {
+		ttl := outage.TTLToSurvive(failover).String()
+		return []string{"FAILOVER_GUARD=" + ttl, "TTL=" + ttl, "OUTAGE_TOLERANCE=" + outage.ToleranceFor(failover).String()}
+	}
 	return []jobRecipe{
 		{"three independent servers", 3, under("Three independent servers")},
 		{"one Redis", 1, under("One Redis")},
 		{"one Redis that fails over by DNS", 1, under("A failover by DNS")},
 		{"Sentinels", 1, under("Sentinels")},
-		{"Sentinels with the default `down-after-milliseconds`", 1, []string{"FAILOVER_GUARD=" + ttl, "TTL=" + ttl, "OUTAGE_TOLERANCE=" + tolerance}},
+		{"Sentinels with the default `down-after-milliseconds`", 1, advised(outage.OfSentinels(30 * time.Second))},
 		{"Redis Cluster", 1, under("Redis Cluster")},
+		{"Redis Cluster with the default `cluster-node-timeout`", 1, advised(outage.OfCluster(15 * time.Second))},
 	}
 }
 
@@ -80,12 +83,11 @@ func shortestInterval(c *config.Locker, m mishap) time.Duration {
 }
 
 func TestTheGuidesTableForJobsFollowsFromTheRecipes(t *testing.T) {
-	table := "| recipe | wait | flags beside `--once` | interval without a fault | after a failover | after a failover and a crash |\n|---|--:|---|--:|--:|--:|\n"
+	table := "| recipe | TTL and guard | flags beside `--once` | interval without a fault | after a failover | after a failover and a crash |\n|---|--:|---|--:|--:|--:|\n"
 	for _, r := range jobRecipes(t) {
 		export(t, append(r.variables, "NODES=a:1")...)
 		c := node.SetOf(lockerFromEnv(t)).Locker
-		wait := c.Lock.OutageTolerance.Seconds()
-		table += fmt.Sprintf("| %s | %v s | `--long-window --wait %vs` | %v s | %v s | %v s |\n", r.name, wait, wait,
+		table += fmt.Sprintf("| %s | %v s | `--long-window --wait %vs` | %v s | %v s | %v s |\n", r.name, c.Lock.TTL.Seconds(), c.Lock.OutageTolerance.Seconds(),
 			shortestInterval(c, noMishap).Seconds(), shortestInterval(c, delayedRun).Seconds(), shortestInterval(c, crashedRun).Seconds())
 	}
 	guide, err := os.ReadFile("../docs/guide.md")

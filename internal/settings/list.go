@@ -103,12 +103,12 @@ func (s *Source) contradiction(c *config.Locker) error {
 	return nil
 }
 
-// NameVariables returns the text of an error of [config.Locker.Validate] about either list, in which
+// NameVariables returns the text of an error of package config about either list, in which
 // the variables stand in place of the options whose values they have given.
 func (s *Source) NameVariables(text string, previous bool) string {
 	r := listReader{Source: s, previous: previous}
-	var pairs []string
-	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}) {
+	pairs := []string{"without WithFailoverGuard", "without " + Variable(r.name(FailoverGuard))}
+	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}, guardField{name: TTL, option: "WithTTL"}) {
 		if name := r.name(g.name); s.Has(name) {
 			pairs = append(pairs, fmt.Sprintf("%s(%v)", g.option, s.Duration(name)), fmt.Sprintf("%s=%v", Variable(name), s.Duration(name)))
 		}
@@ -194,11 +194,15 @@ func (r listReader) checkKeyPrefix() error {
 	if before, _, found := strings.Cut(prefix, "="); found { // A second assignment may be a password.
 		prefix = before + "=…"
 	}
-	remedy := "remove that"
-	if r.flags != nil {
-		remedy += ", or use --" + name + " if it is meant"
+	return fmt.Errorf("%s is %+.300q, with a space, quotes or an invisible character at one end; remove that%s", Variable(name), prefix, r.orUseFlag(name))
+}
+
+// orUseFlag ends a remedy for an odd key prefix, which the command takes literally from a flag.
+func (s *Source) orUseFlag(name string) string {
+	if s.flags == nil {
+		return ""
 	}
-	return fmt.Errorf("%s is %+.300q, with a space, quotes or an invisible character at one end; %s", Variable(name), prefix, remedy)
+	return ", or use --" + name + " if it is meant"
 }
 
 // credentials returns those of the list, or nil. A script may set the variables for the user and the

@@ -62,11 +62,9 @@ func (s *Source) ApplyWaiting(c *config.Lock) (ignored []error) {
 	return ignored
 }
 
-// WarnOfIgnored logs the errors of variables that have been left out. It skips those that are nil.
-func WarnOfIgnored(log *slog.Logger, errs ...error) {
+// WarnOfIgnored logs the errors of [Source.ApplyWaiting].
+func WarnOfIgnored(log *slog.Logger, errs []error) {
 	for _, err := range errs {
-		if err != nil {
-			log.Warn("ignoring a variable whose value is wrong", "reason", err)
-		}
+		log.Warn("ignoring a variable whose value is wrong", "reason", err)
 	}
 }

@@ -70,7 +70,7 @@ func (s *Source) warnOfMisreadPrefixes(log *slog.Logger) {
 			log.Warn("using a key prefix that seems to include an unexpanded variable or command"+effect, source)
 		case !s.isFlag(flag) && exceedsAPrefix(prefix):
 			log.Warn("using a key prefix that seems to include a comment or a second setting"+effect+
-				"; give each comment and setting its own line, or use --"+flag+" if it is meant", source)
+				"; give each comment and setting its own line"+s.orUseFlag(flag), source)
 		}
 	}
 }

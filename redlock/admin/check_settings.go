@@ -44,6 +44,9 @@ func currentSettings(c *config.Locker) sharedSettings {
 func advisedSettings(servers []*server, added guard) sharedSettings {
 	c, failover := servers[0].config, failoverOf(servers)
 	s := currentSettings(c)
+	if failover.outlastsHolder(s.ttl) || failover.outlastsWaiter(s.tolerance) {
+		failover.known = failover.allowed // Values that change together must allow for the same failover.
+	}
 	if failover.outlastsHolder(s.ttl) {
 		s.ttl = outage.TTLToSurvive(failover.allowed)
 	}
@@ -66,19 +69,27 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 	}
 	if s.restartGuard > 0 || added == restartGuard {
 		s.restartGuard = cover(cmp.Or(s.restartGuard, c.Node.FailoverGuard))
-		s.waitForGuard = s.waitForGuard || c.Lock.Origins.WaitForGuard == config.FromDefault
+	}
+	// Otherwise callers would fail on new servers. Running clients keep their choice, since waiting outlasts WithMaxWait.
+	if added == restartGuard && c.Lock.Origins.WaitForGuard == config.FromDefault {
+		s.waitForGuard = true
 	}
 	return s
 }
 
+// showsWhichGuardWorks holds for a server that belongs in its list, and that only a guard keeps from
+// granting locks, if anything does.
+func showsWhichGuardWorks(n *server) bool {
+	grants := n.Failed.Scripts == nil || n.quarantined() || n.refusesGuard() && n.covered()
+	belongs := len(n.duplicates) == 0 && (n.Clustered || !n.isReplica())
+	return showsInfo(n) && !n.opaque() && grants && belongs
+}
+
 // adviseSettings returns all shared settings for a shell and for Go, or nothing if none should change.
-// It also returns nothing if the servers or the key prefix must be put right first.
+// It also returns nothing if a server or the key prefix must be put right first.
 func adviseSettings(servers []*server, added guard) (variables, options string) {
 	c := servers[0].config
-	obstacle := func(n *server) bool {
-		return replies(n) && (!showsInfo(n) || n.opaque() || n.isReplica() && !n.Clustered || n.refusesGuard() && !n.covered())
-	}
-	if !slices.ContainsFunc(servers, replies) || slices.ContainsFunc(servers, obstacle) || !settings.IsPlainPrefix(c.KeyPrefix) {
+	if slices.ContainsFunc(servers, func(n *server) bool { return !showsWhichGuardWorks(n) }) || !settings.IsPlainPrefix(c.KeyPrefix) {
 		return "", ""
 	}
 	current, advised := currentSettings(c), advisedSettings(servers, added)
@@ -87,7 +98,9 @@ func adviseSettings(servers []*server, added guard) (variables, options string) 
 	}
 	var lines, calls []string
 	if shortestGuard(c) > 0 && (advised.restartGuard != current.restartGuard || advised.failoverGuard != current.failoverGuard) {
-		lines = append(lines, "# If clients are running, give all of them the guard before any gets the TTL.")
+		// A client without a TTL of its own derives a longer one from the new guard, which the others' guards do not cover.
+		lines = append(lines, "# If clients are running, deploy three times: first REDLOCK_TTL="+spellTTL(min(current.ttl, shortestGuard(c))).shell+
+			", then the guard, then the rest.")
 	}
 	if advised.keyPrefix != current.keyPrefix {
 		lines = append(lines, "# If clients are running, the new key prefix needs a move, or a lock can get two holders.")

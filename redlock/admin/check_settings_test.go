@@ -15,6 +15,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin/internal/probe"
 )
@@ -63,15 +64,17 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 		{1, unchanged, "TTL=1500ms OUTAGE_TOLERANCE=5s WAIT_FOR_GUARD=0", "FAILOVER_GUARD=2s TTL=1500ms OUTAGE_TOLERANCE=5s WAIT_FOR_GUARD=false"},
 		{1, unchanged, "FAILOVER_GUARD=5s", ""},
 		{1, unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=2s", ""},
-		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m", "FAILOVER_GUARD=60s FAILOVER_DELAY=20s TTL=60s OUTAGE_TOLERANCE=40s"},
+		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m", "FAILOVER_GUARD=90s FAILOVER_DELAY=20s TTL=90s OUTAGE_TOLERANCE=40s"},
+		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m OUTAGE_TOLERANCE=25s", ""},
 		{1, clustered, "KEY_PREFIX=lock:", "KEY_PREFIX='{lock}:' FAILOVER_GUARD=10s TTL=10s"},
 		{1, defaultSentinels, "", "FAILOVER_GUARD=90s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, defaultSentinels, "FAILOVER_GUARD=1h", "FAILOVER_GUARD=3600s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, quickSentinels, "FAILOVER_GUARD=1h TTL=5m OUTAGE_TOLERANCE=1m", ""},
-		{1, quickSentinels, "RESTART_GUARD=10s", "RESTART_GUARD=20s FAILOVER_GUARD=20s TTL=20s OUTAGE_TOLERANCE=15s WAIT_FOR_GUARD=true"},
+		{1, quickSentinels, "RESTART_GUARD=10s", "RESTART_GUARD=20s FAILOVER_GUARD=20s TTL=20s OUTAGE_TOLERANCE=15s"},
 		{3, quickSentinels, "", "FAILOVER_GUARD=20s TTL=20s"},
-		{3, unchanged, "RESTART_GUARD=10s", "RESTART_GUARD=10s TTL=10s WAIT_FOR_GUARD=true"},
-		{3, unchanged, "RESTART_GUARD=10s WAIT_FOR_GUARD=false", ""},
+		{3, unchanged, "", "RESTART_GUARD=10s TTL=10s WAIT_FOR_GUARD=true"},
+		{3, unchanged, "WAIT_FOR_GUARD=false", "RESTART_GUARD=10s TTL=10s WAIT_FOR_GUARD=false"},
+		{3, unchanged, "RESTART_GUARD=10s", ""},
 	} {
 		got := advisedVariables(judge(serversWith(t, test.nodes, test.given, test.servers), nil, false))
 		assert.Equal(t, test.want, got, test.given)
@@ -85,8 +88,8 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 }
 
 func TestTheAdviceForGoHasTheValuesOfTheVariables(t *testing.T) {
-	v := judge(serversWith(t, 1, "KEY_PREFIX=it's: RESTART_GUARD=10s", quickSentinels, clustered), nil, false)
-	assert.Equal(t, `# If clients are running, give all of them the guard before any gets the TTL.
+	v := judge(serversWith(t, 1, "KEY_PREFIX=it's: RESTART_GUARD=10s WAIT_FOR_GUARD=true", quickSentinels, clustered), nil, false)
+	assert.Equal(t, `# If clients are running, deploy three times: first REDLOCK_TTL=10s, then the guard, then the rest.
 # If clients are running, the new key prefix needs a move, or a lock can get two holders.
 export REDLOCK_KEY_PREFIX='{it'\''s}:'
 export REDLOCK_RESTART_GUARD=20s
@@ -107,9 +110,11 @@ func TestCheckWithholdsVariablesThatCouldMislead(t *testing.T) {
 		"a Sentinel":       shows("redis_mode", "sentinel"),
 		"a replica":        shows("role", "slave"),
 		"a refused guard":  fails(probe.Failures{Scripts: redis.Error("NOGUARD"), Guardable: redis.Error("NOGUARD")}),
+		"a duplicate":      func(f *facts) { f.Info["run_id"] = f.nodes[1].Servers[0].Info["run_id"] },
+		"no grants":        fails(probe.Failures{Scripts: slots.ErrSameCluster}),
 		"a second setting": func(f *facts) { f.config.KeyPrefix = "lock: REDLOCK_PASSWORD=hunter2" },
 	} {
-		v := judge(serversWith(t, 1, "FAILOVER_GUARD=10s TTL=30s", servers), nil, false)
+		v := judge(serversWith(t, 3, "FAILOVER_GUARD=10s TTL=30s", servers), nil, false)
 		assert.Empty(t, v.AdviceEnv, name)
 		assert.NotContains(t, fmt.Sprint(v), "hunter2")
 	}
