@@ -515,3 +515,23 @@ func TestTheKeeperSparesWhatACommandLeavesInTheBackground(t *testing.T) {
 	require.NoError(t, writer.Close())
 	assert.Equal(t, []string{"spared"}, p.rest())
 }
+
+func TestRunFindsItsCommandUnderTheLockAlsoByARelativePath(t *testing.T) {
+	t.Parallel()
+	cluster, dir := redlocktest.Start(t, 1), t.TempDir()
+	install := func(folder string) {
+		require.NoError(t, os.Mkdir(filepath.Join(dir, folder), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, folder, "report"), []byte("#!/bin/sh\necho "+folder), 0o700))
+	}
+	install("namesake")
+	cluster.Node(0).Set("job", "a holder that installs the command", time.Hour)
+	cmd := commandLine(t, cluster, "run", "job", "--", "report")
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Env, "PATH=./app:"+filepath.Join(dir, "namesake"))
+	p := startCommand(t, cmd)
+	require.Eventually(t, func() bool { return cluster.Node(0).Commands() > 0 }, eventually, 10*time.Millisecond)
+	install("app")
+	cluster.Node(0).Delete("job")
+	assert.Equal(t, exitOK, p.status(), p.stderr.String())
+	assert.Equal(t, []string{"app"}, p.rest())
+}

@@ -42,6 +42,14 @@ func TestAKeyThatTheCommandSurvivesIsNoRequestToEnd(t *testing.T) {
 	}
 }
 
+func TestAServiceMayTakeAnyTimeAfterSIGTERMButNotAfterAReload(t *testing.T) {
+	for s, asked := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGHUP: false} {
+		var r requests
+		r.note(s, false, time.Now().Add(-time.Hour))
+		assert.Equal(t, asked, r.askedToStop(time.Now()), s)
+	}
+}
+
 func TestASignalToBothRedlockAndTheKeeperCountsOnce(t *testing.T) {
 	// R is a signal to redlock, K one to the keeper, and a dot a pause.
 	for sequence, want := range map[string]int{"R": 1, "K": 1, "RK": 1, "KR": 1, "RR": 2, "KK": 2, "RKRK": 2, "RKK": 2, "R.K": 2} {

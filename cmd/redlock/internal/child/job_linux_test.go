@@ -1,0 +1,33 @@
+package child
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestAJobLastsEvenIfEveryListingMissesItsDaemon(t *testing.T) {
+	signals, err := Listen()
+	require.NoError(t, err)
+	defer signals.Close()
+	j := &job{shared: noGroup, Options: Options{
+		Grace: time.Hour, Signals: signals, Mode: ProgramOnly,
+		TimeLeft: func() time.Duration { return time.Hour }, Trouble: func(err error) { t.Error(err) },
+	}}
+	defer j.dismissHelpers()
+	done := filepath.Join(t.TempDir(), "done")
+	cmd := exec.Command("sh", "-c", `setsid sh -c 'sleep 0.3; touch "$0"' "$0" &`, done)
+	require.NoError(t, j.startHelpers(t.Context(), cmd))
+	if _, visible := findProcess(1); !visible {
+		t.Skip("here, /proc hides processes")
+	}
+	require.NoError(t, j.startCommand(cmd, time.Hour))
+
+	j.head = -1 // No listed process descends from that.
+	j.attend(t.Context())
+	assert.FileExists(t, done)
+}
