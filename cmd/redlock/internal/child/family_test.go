@@ -15,6 +15,9 @@ func TestSIGKILLIsRepeatedForALimitedTimeUnlessAProcessResists(t *testing.T) {
 	assert.True(t, p.goesOn(startedAt(1)))
 	assert.False(t, p.goesOn(startedAt(1)))
 
+	p = pursuit{refused: true}
+	assert.False(t, p.goesOn(startedAt(1)))
+
 	p = pursuit{}
 	for period := 1; period <= 10; period++ {
 		assert.Equal(t, period < 10, p.goesOn(startedAt(period)))

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -30,4 +31,24 @@ func TestAJobLastsEvenIfEveryListingMissesItsDaemon(t *testing.T) {
 	j.head = -1 // No listed process descends from that.
 	j.attend(t.Context())
 	assert.FileExists(t, done)
+}
+
+func TestOfTheProcessesThatAreNewerThanAListOnlyOrphansAreAdded(t *testing.T) {
+	listed := listProcesses()
+	orphan := exec.Command("sh", "-c", `sh -c 'echo; read line'; :`) // Its child stands for a trap's command.
+	in, err := orphan.StdinPipe()
+	require.NoError(t, err)
+	out, err := orphan.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, orphan.Start())
+	_, err = out.Read(make([]byte, 1))
+	require.NoError(t, err)
+
+	var added []int
+	for _, p := range withNewOrphans(listed, os.Getpid())[len(listed):] {
+		added = append(added, p.id)
+	}
+	assert.Equal(t, []int{orphan.Process.Pid}, added)
+	require.NoError(t, in.Close())
+	require.NoError(t, orphan.Wait())
 }

@@ -42,8 +42,8 @@ func TestAKeyThatTheCommandSurvivesIsNoRequestToEnd(t *testing.T) {
 	}
 }
 
-func TestAServiceMayTakeAnyTimeAfterSIGTERMButNotAfterAReload(t *testing.T) {
-	for s, asked := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGHUP: false} {
+func TestAServiceMayTakeAnyTimeToStopButNotAfterAReload(t *testing.T) {
+	for s, asked := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGINT: true, syscall.SIGQUIT: true, syscall.SIGHUP: false} {
 		var r requests
 		r.note(s, false, time.Now().Add(-time.Hour))
 		assert.Equal(t, asked, r.askedToStop(time.Now()), s)
