@@ -35,7 +35,7 @@ func TestAJobLastsEvenIfEveryListingMissesItsDaemon(t *testing.T) {
 
 func TestOfTheProcessesThatAreNewerThanAListOnlyOrphansAreAdded(t *testing.T) {
 	listed := listProcesses()
-	orphan := exec.Command("sh", "-c", `sh -c 'echo; read line'; :`) // Its child stands for a trap's command.
+	orphan := exec.Command("sh", "-c", `sh -c 'echo; read line'; :`)
 	in, err := orphan.StdinPipe()
 	require.NoError(t, err)
 	out, err := orphan.StdoutPipe()
