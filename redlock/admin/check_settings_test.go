@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -33,7 +34,7 @@ func serversWith(t *testing.T, nodes int, variables string, changes ...change) [
 		name, value, _ := strings.Cut(entry, "=")
 		t.Setenv(settings.VariablePrefix+name, strings.Trim(value, "'"))
 	}
-	l, err := redlock.NewFromEnv()
+	l, err := redlock.NewFromEnv(redlock.WithLogger(slog.New(slog.DiscardHandler)))
 	require.NoError(t, err)
 	defer l.Close()
 	f := soundFacts(nodes)
