@@ -42,7 +42,7 @@ func (s *Source) ApplyTTL(c *config.Lock) error {
 
 // ApplyWaiting sets the outage tolerance and whether to wait for a guard, as far as variables give
 // them and no flag does. It returns the errors of those that it has left out. These deserve only a
-// warning: neither setting bears on exclusion, and scripts had such variables before they were read.
+// warning: neither setting bears on exclusion, and a script may use these names for its own ends.
 func (s *Source) ApplyWaiting(c *config.Lock) (ignored []error) {
 	for _, name := range []string{OutageTolerance, WaitForGuard} {
 		switch err := s.Malformed(name); {

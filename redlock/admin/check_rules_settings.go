@@ -14,6 +14,10 @@ import (
 // These rules hold the clients' settings against each other, and against the time that a failover takes.
 // All their findings are infos: none endangers exclusion, and each call can override a TTL or a tolerance.
 
+// inSafeOrder is part of each fix that lengthens a guard. In another order, one client's TTL can exceed
+// another's guard, and a lock can get two holders.
+const inSafeOrder = "take the steps of " + manual + "operations.md#setting-up-nodes"
+
 // A failoverTime says for how long a failover of one list stops locks. It is zero if nothing shows that.
 type failoverTime struct {
 	known    time.Duration // what the witnesses' timeout or the failover delay shows
@@ -72,7 +76,7 @@ func ttlFinding(servers []*server) Finding {
 		Level: LevelInfo, Kind: FindingDegraded, What: "ttl",
 		Seen:      fmt.Sprintf("the TTL of %v is longer than the guard of %v", c.Lock.TTL, guard),
 		Endangers: "availability: every call that keeps this TTL is refused",
-		Fix:       "lengthen the guard in every client, or shorten WithTTL (REDLOCK_TTL)",
+		Fix:       "shorten WithTTL (REDLOCK_TTL); or " + inSafeOrder + " to lengthen the guard",
 	}
 }
 
@@ -87,7 +91,7 @@ func heldLocksFinding(servers []*server) Finding {
 		Seen: fmt.Sprintf("a failover can take %v, but with a TTL of at most %v a held lock survives an outage of %v",
 			failover.known, ttl, outage.Survived(ttl)),
 		Endangers: "held locks: they can expire during a failover",
-		Fix:       fmt.Sprintf("raise any shorter guard, and then WithTTL (REDLOCK_TTL), to %s", spellTTL(outage.TTLToSurvive(failover.allowed)).shell),
+		Fix:       inSafeOrder + " to raise WithTTL (REDLOCK_TTL) and any shorter guard to " + spellTTL(outage.TTLToSurvive(failover.allowed)).shell,
 	}
 }
 

@@ -70,7 +70,8 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 	if s.restartGuard > 0 || added == restartGuard {
 		s.restartGuard = cover(cmp.Or(s.restartGuard, c.Node.FailoverGuard))
 	}
-	// Otherwise callers would fail on new servers. Running clients keep their choice, since waiting outlasts WithMaxWait.
+	// On new servers, the restart guard would fail callers that do not wait for it. Clients that already
+	// have that guard keep their choice, because the wait can exceed WithMaxWait.
 	if added == restartGuard && c.Lock.Origins.WaitForGuard == config.FromDefault {
 		s.waitForGuard = true
 	}
