@@ -73,7 +73,7 @@ func TestACauseThatNodesShareIsGivenOnceWithTheAddressesOfTheirNames(t *testing.
 		return &net.OpError{Op: "dial", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, host), Port: 1}, Err: errors.New("connection refused")}
 	}
 	err := &redlock.QuorumError{Op: "acquire", Names: []string{job}, Outcome: redlock.ErrNoQuorum, Quorum: 2, Nodes: []redlock.NodeError{
-		{Addr: "a:1", Err: refusedAt(1)}, {Addr: "b:1", Err: refusedAt(2)},
+		{Addr: "a:1", Err: refusedAt(1)}, {Addr: "192.0.2.3:1", Err: refusedAt(3)}, {Addr: "b:1", Err: refusedAt(2)},
 	}}
-	require.EqualError(t, err, `redlock: connection refused at 192.0.2.1:1, 192.0.2.2:1 (a:1, b:1); cannot acquire "job"`)
+	require.EqualError(t, err, `redlock: connection refused at 192.0.2.1:1, 192.0.2.2:1 (a:1, b:1); connection refused (192.0.2.3:1); cannot acquire "job"`)
 }
