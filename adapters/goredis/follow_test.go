@@ -1,0 +1,69 @@
+package goredis_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/adapters/goredis"
+	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+// A tunnelledConn refuses deadlines, as a connection through SSH does.
+type tunnelledConn struct{ net.Conn }
+
+func (tunnelledConn) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
+func (tunnelledConn) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }
+
+// askWhetherMoved sends the Locker's question through a client.
+func askWhetherMoved(t *testing.T, client *redis.Client) (moved bool) {
+	t.Helper()
+	node, err := goredis.Node(client, 1)
+	require.NoError(t, err)
+	return node.Moved(t.Context(), pool.Identity{RunID: "another", Server: 1}, nil)
+}
+
+func TestFollowingSetsNoDeadlineThatTheClientHasTurnedOff(t *testing.T) {
+	c := redlocktest.Start(t, 1)
+	var dials atomic.Int32
+	client := redis.NewClient(&redis.Options{
+		Addr: c.NumericAddrs()[0], ReadTimeout: -2, WriteTimeout: -2,
+		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			dials.Add(1)
+			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			return tunnelledConn{conn}, err
+		},
+	})
+	defer func() { require.NoError(t, client.Close()) }()
+	require.NoError(t, client.Ping(t.Context()).Err())
+	require.True(t, askWhetherMoved(t, client))
+	require.NoError(t, client.Ping(t.Context()).Err())
+	require.EqualValues(t, 1, dials.Load())
+}
+
+func TestFollowingOnlyShortensTheTimeoutOfAClient(t *testing.T) {
+	const none = -1
+	for timeout, want := range map[time.Duration]time.Duration{100 * time.Millisecond: 100 * time.Millisecond, time.Minute: time.Second, none: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := redlocktest.StartPiped(t, 1)
+			dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return c.Dial(ctx, network, c.Addrs()[0])
+			}
+			client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", Dialer: dial, ReadTimeout: timeout, MaxRetries: none})
+			defer func() { require.NoError(t, client.Close()) }()
+			require.NoError(t, client.Ping(t.Context()).Err())
+			c.Node(0).Hang()
+			began := time.Now()
+			require.False(t, askWhetherMoved(t, client))
+			require.Equal(t, want, time.Since(began))
+		})
+	}
+}
