@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
 	"github.com/redquorum/go-redlock/pool"
@@ -13,9 +14,11 @@ import (
 // core is what a Redsync runs on. It knows nothing of the Redsync, which can
 // so be found to be used no more.
 type core struct {
-	locker *redlock.Locker
-	nodes  []node // one for each pool
-	lists  lists
+	locker    *redlock.Locker
+	nodes     []node // one for each pool
+	lists     lists
+	deletions *deletions
+	connected atomic.Bool // hasConnected has been true
 
 	of    delegates
 	users int // how many Redsyncs share it, 0 if it is not shared; guarded by the mutex of the cores
@@ -28,13 +31,19 @@ func (c *core) polls() bool {
 
 // hasConnected reports whether the Locker has ever had a connection to a quorum of nodes.
 func (c *core) hasConnected() bool {
+	if c.connected.Load() {
+		return true
+	}
 	var connected []int
 	for i, n := range c.locker.Nodes() {
 		if n.Connects > 0 {
 			connected = append(connected, i)
 		}
 	}
-	return c.lists.quorum(connected)
+	if c.lists.quorum(connected) {
+		c.connected.Store(true)
+	}
+	return c.connected.Load()
 }
 
 // delegates are what the nodes are made of, if that can be compared.
@@ -130,5 +139,5 @@ func newCore(pools []redis.Pool, opts []redlock.Option) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &core{locker: locker, nodes: nodes, lists: listsOf(locker)}, nil
+	return &core{locker: locker, nodes: nodes, lists: listsOf(locker), deletions: newDeletions(locker)}, nil
 }

@@ -1,0 +1,181 @@
+package redsync_test
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/adapters/redsync"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+const (
+	far      = 2                     // the node that is distant, or hangs
+	farTrip  = 40 * time.Millisecond // its round trip
+	longIdle = 11 * time.Second      // after which a connection is replaced before it is used
+)
+
+// A program is a Redsync whose connections can end as they do when a process exits.
+type program struct {
+	*redsync.Redsync
+	exit context.CancelFunc
+}
+
+// An exitingConn writes nothing once its program has exited. What it has written still arrives.
+type exitingConn struct {
+	net.Conn
+	exited func() error
+}
+
+func (c exitingConn) Write(p []byte) (int, error) {
+	if c.exited() != nil {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(p)
+}
+
+func startProgram(t *testing.T, c *redlocktest.Cluster) program {
+	t.Helper()
+	running, exit := context.WithCancel(t.Context())
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return exitingConn{conn, running.Err}, nil
+	}
+	rs := redsync.New(redigoPools(t, c, dial)...)
+	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
+	return program{rs, exit}
+}
+
+// holding returns a mutex that all nodes have had for so long that their connections are idle.
+func (p program) holding(t *testing.T, name string) *redsync.Mutex {
+	t.Helper()
+	m := p.NewMutex(name, redsync.WithExpiry(time.Minute))
+	require.NoError(t, m.Lock())
+	time.Sleep(longIdle)
+	return m
+}
+
+func unlock(t *testing.T, m *redsync.Mutex) {
+	t.Helper()
+	_, err := m.Unlock()
+	assert.NoError(t, err)
+}
+
+func TestAProgramMayExitAsSoonAsUnlockReturns(t *testing.T) {
+	for name, run := range map[string]func(t *testing.T, c *redlocktest.Cluster, p program){
+		"alone": func(t *testing.T, _ *redlocktest.Cluster, p program) { unlock(t, p.holding(t, job)) },
+		"beside another Unlock": func(t *testing.T, _ *redlocktest.Cluster, p program) {
+			other, m := p.holding(t, "other"), p.holding(t, job)
+			go unlock(t, other)
+			time.Sleep(time.Millisecond)
+			unlock(t, m)
+		},
+		"with a context that has ended": func(t *testing.T, _ *redlocktest.Cluster, p program) {
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			_, err := p.holding(t, job).UnlockContext(ctx)
+			require.ErrorIs(t, err, context.Canceled)
+		},
+		"by the value of another process": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			unlock(t, p.NewMutex(job, redsync.WithValue(startProgram(t, c).holding(t, job).Value())))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+				c.Node(far).SetReplyDelay(farTrip)
+				p := startProgram(t, c)
+				run(t, c, p)
+				p.exit()
+				time.Sleep(time.Second)
+				requireFree(t, c)
+			})
+		})
+	}
+}
+
+// delaysOf locks and unlocks for ten seconds, and returns how long each Unlock took that did not return at once.
+func delaysOf(t *testing.T, m *redsync.Mutex) (delays []time.Duration) {
+	t.Helper()
+	for range 200 {
+		if took := timed(func() { unlock(t, m) }); took > 0 {
+			delays = append(delays, took)
+		}
+		require.NoError(t, m.Lock())
+		time.Sleep(50 * time.Millisecond)
+	}
+	return delays
+}
+
+func TestADistantOrHungNodeDelaysOneUnlock(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault func(*redlocktest.Node)
+		limit time.Duration
+	}{
+		"distant": {func(n *redlocktest.Node) { n.SetReplyDelay(farTrip) }, 3 * farTrip},
+		"hung":    {(*redlocktest.Node).Hang, 500 * time.Millisecond},
+		"hung while connecting": {func(n *redlocktest.Node) {
+			n.Hang()
+			n.DropConnections()
+		}, 500 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+				m := startProgram(t, c).holding(t, job)
+				test.fault(c.Node(far))
+				time.Sleep(time.Millisecond)
+				delays := delaysOf(t, m)
+				require.Len(t, delays, 1)
+				require.Less(t, delays[0], test.limit)
+			})
+		})
+	}
+}
+
+func TestANodeThatWasNeverReachedDelaysNoUnlock(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		c.Node(far).Hang()
+		m := startProgram(t, c).NewMutex(job)
+		require.NoError(t, m.Lock())
+		require.Empty(t, delaysOf(t, m))
+	})
+}
+
+func TestOfOverlappingUnlocksOnlyOneWaitsLongForAHungNode(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		p := startProgram(t, c)
+		mutexes := []*redsync.Mutex{p.holding(t, "a"), p.holding(t, "b"), p.holding(t, "c")}
+		c.Node(far).Hang()
+		took := make([]time.Duration, len(mutexes))
+		var wg sync.WaitGroup
+		for i, m := range mutexes {
+			wg.Go(func() { took[i] = timed(func() { unlock(t, m) }) })
+		}
+		wg.Wait()
+		slices.Sort(took)
+		require.LessOrEqual(t, took[1], 100*time.Millisecond)
+		require.Greater(t, took[2], 200*time.Millisecond)
+	})
+}
+
+func TestTheContextBoundsTheWaitForAHungNode(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		m := startProgram(t, c).holding(t, job)
+		c.Node(far).Hang()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		took := timed(func() {
+			_, err := m.UnlockContext(ctx)
+			require.NoError(t, err)
+		})
+		require.LessOrEqual(t, took, 11*time.Millisecond)
+	})
+}
