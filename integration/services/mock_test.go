@@ -29,6 +29,7 @@ type mock struct {
 	oneSlot      bool              // the keys of a command must share a slot
 	noUsers      bool              // AUTH takes a password only
 	outlives     bool              // a client's connection survives a restart of the servers
+	joinsPages   bool              // SCAN goes to all servers, and their replies are concatenated
 }
 
 func (m *mock) start(t *testing.T, behind []*servers.Server) string {
@@ -180,6 +181,14 @@ func (p *peer) broadcast(command string, args []string) (reply any) {
 
 // scan visits the servers in turn. Its cursor combines a server's index and that server's cursor.
 func (p *peer) scan(args []string) any {
+	if p.joinsPages {
+		var joined []any
+		for shard := range p.addrs {
+			page, _ := p.send(shard, "SCAN", args).([]any)
+			joined = append(joined, page...)
+		}
+		return joined
+	}
 	cursor, _ := strconv.Atoi(args[0])
 	n := len(p.addrs)
 	shard := cursor % n

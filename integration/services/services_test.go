@@ -42,6 +42,11 @@ type reasons map[string]string
 
 var redisSoftwareInfo = map[string]string{"maxmemory": "", "maxmemory_human": "", "uptime_in_seconds": "200000000"}
 
+// envoyInfo follows Envoy's info_command_handler.cc, which has no sections on replication and persistence.
+var envoyInfo = map[string]string{
+	"redis_mode": "cluster", "cluster_enabled": "1", "role": "", "connected_slaves": "", "master_replid": "", "aof_enabled": "",
+}
+
 var kinds = []*kind{
 	{name: "Redis"},
 	{name: "HAProxy", proxy: haproxy},
@@ -55,6 +60,11 @@ var kinds = []*kind{
 	},
 	{
 		name: "Envoy", shards: 2, polls: true,
+		mock:    &mock{outlives: true, joinsPages: true, info: envoyInfo, unknown: []string{"SUBSCRIBE", "PUBSUB", "CLIENT", "COMMAND", "DBSIZE", "LASTSAVE"}},
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "SCAN", "restart guard": "proxy", "failover guard": "proxy"},
+	},
+	{
+		name: "Older Envoy", shards: 2, polls: true,
 		mock: &mock{outlives: true, unknown: []string{
 			"SCRIPT", "INFO", "CONFIG", "CLUSTER", "SUBSCRIBE", "PUBSUB", "SCAN", "HELLO", "CLIENT", "COMMAND", "DBSIZE", "ROLE", "RANDOMKEY", "LASTSAVE",
 		}},

@@ -12,6 +12,9 @@ var ErrRestarted = errors.New("restart guard: the node may have forgotten locks,
 // ErrNoGuard is the client's own refusal of a server on which the failover guard cannot work.
 var ErrNoGuard = errors.New("the failover guard cannot work")
 
+// ErrSharded is in the client's own refusal of either guard behind a sharding proxy.
+var ErrSharded = errors.New("a proxy that spreads keys over several servers")
+
 // RestartedError is the refusal that the restart guard gives in place of a server.
 type RestartedError struct {
 	Left time.Duration // until the node grants locks again

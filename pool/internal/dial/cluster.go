@@ -38,7 +38,7 @@ func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	last := d.membership.Load()
 	wasClustered := last != nil && last.slots != nil
 	var s topology.Server
-	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
+	if o.cluster || o.sharded && o.identity.Err == nil || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
 		o.conn.AdmitSlotMaps(true)
 		if s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
 			return err

@@ -32,6 +32,14 @@ func (s subject) noteConfirmation(r pool.Result) {
 	s.Failed.Confirmation = r.Err
 }
 
+// noteListing also reads the reply, because Envoy joins the pages of its servers into one that is malformed.
+func (s subject) noteListing(r pool.Result) {
+	s.Failed.Listing = r.Err
+	if r.Err == nil {
+		_, _, s.Failed.Listing = scripts.ParseScan(r.Reply)
+	}
+}
+
 func (s subject) trials(name, owner string) []trial {
 	const ttl = 2 * time.Second
 	keys, value := []string{s.Key}, token.New(owner, lease.Unmarked)
@@ -48,7 +56,7 @@ func (s subject) trials(name, owner string) []trial {
 		{firstFailure(&f.Scripts), scripts.Release(keys, value, 0)},
 		{firstFailure(&f.Shared), share},
 		{firstFailure(&f.Shared), scripts.ReleaseShare(s.Key, value)},
-		{firstFailure(&f.Listing), scripts.Scan(scripts.FirstPage, name, 1)},
+		{s.noteListing, scripts.Scan(scripts.FirstPage, name, 1)},
 		{s.noteConfirmation, scripts.ConfirmInfo(s.Key)},
 		{firstFailure(&f.Guardable), scripts.Guardable(s.Key)},
 	}
