@@ -15,14 +15,6 @@ const SharedMarker = "shared-lock-of-redlock.readers"
 // TTL. See lua/readers.lua.
 const apartMarker = SharedMarker + " apart 999999999999"
 
-// MarkerOf returns the value of a lock's key while the list with this key accounts for all readers.
-func MarkerOf(readers string) string {
-	if strings.Contains(readers, escapeMark) {
-		return apartMarker
-	}
-	return SharedMarker
-}
-
 // IsShared reports whether the value of a key says that readers hold it.
 func IsShared(value string) bool { return strings.HasPrefix(value, SharedMarker) }
 
