@@ -142,14 +142,14 @@ func TestCtrlZRightAfterFgIsNotLost(t *testing.T) {
 }
 
 // Another run in the group stops it once more, like the first program of this pipeline. That comes while
-// redlock waits for its witness, which is stopped here so that the wait takes a second.
+// redlock waits for its bystander, which is stopped here so that the wait takes a second.
 func TestAStopSignalDuringASuspensionDoesNotStopTheJobAgainAfterFg(t *testing.T) {
 	t.Parallel()
 	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
 sh -c 'trap "trap - TSTP; sleep 0.2; kill -TSTP 0; exit" TSTP; echo; while :; do sleep 0.1 & wait; done' |
 "$R" run job -- sh -c 'read line; set -- $(cat /proc/$PPID/stat); redlock=$4; set -- $(cat /proc/$$/stat)
-	witness=$(grep -ls "(lock-helper) . $redlock $5 " /proc/[0-9]*/stat | cut -d/ -f3 | grep -vx $PPID)
-	kill -STOP $witness || exit; kill -TSTP $$; sleep 1; exit 4'
+	bystander=$(grep -ls "(lock-helper) . $redlock $5 " /proc/[0-9]*/stat | cut -d/ -f3 | grep -vx $PPID)
+	kill -STOP $bystander || exit; kill -TSTP $$; sleep 1; exit 4'
 echo "stopped with $?"; fg >/dev/null; echo "ended with $?"`)
 	screen.await("ended with", 1)
 	assert.Contains(t, screen.shown.String(), "ended with 4")

@@ -25,13 +25,13 @@ func Once(window time.Duration) (first, last LockFunc) {
 	return first, last
 }
 
-// Job returns the terms of a scheduled job. Those of a lock without Once follow from its minimum
+// Job returns the timing of a scheduled job. That of a lock without Once follows from its minimum
 // hold, and their window is positive only if that is longer than the wait.
-func (c *Lock) Job() job.Terms {
+func (c *Lock) Job() job.Timing {
 	if c.Once {
-		return job.Terms{Window: c.Window, Wait: c.MaxWait}
+		return job.Timing{Window: c.Window, Wait: c.MaxWait}
 	}
-	return job.Terms{Window: c.MinHold - c.MaxWait, Wait: c.MaxWait}
+	return job.Timing{Window: c.MinHold - c.MaxWait, Wait: c.MaxWait}
 }
 
 // ReliesOnWindow reports whether this is a job whose runner may rely on its lock for the whole window,

@@ -33,7 +33,7 @@ func newFakeCluster(t *testing.T, guard time.Duration) *fakeCluster {
 		first := dials.Add(1) == 1
 		return canned.Dial(func(command []string) string { return f.reply(command, first) }), nil
 	}
-	n, err := New(pool.Config{Address: "a:1", Dial: dial, Timeout: time.Second, FailoverGuard: guard, KeyPrefix: "{locks}:", Clock: clock.System(), Logger: slog.Default()}, new(Claims))
+	n, err := New(pool.Config{Address: "a:1", Dial: dial, Timeout: time.Second, FailoverGuard: guard, KeyPrefix: "{locks}:", Clock: clock.System(), Logger: slog.Default()}, new(ClusterRegistry))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	f.direct, _ = n.(*direct)

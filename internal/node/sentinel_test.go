@@ -68,7 +68,7 @@ func fake(t *testing.T, guard time.Duration, replies ...string) *fakeGroup {
 			return ""
 		}), nil
 	}
-	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Clock: clock.System(), Logger: slog.Default()}, new(Claims))
+	n, err := New(pool.Config{Address: "redis+sentinel://s:1,s:2,s:3/m", Dial: dial, Timeout: time.Second, FailoverGuard: guard, Clock: clock.System(), Logger: slog.Default()}, new(ClusterRegistry))
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		require.NoError(t, n.Close())
@@ -223,7 +223,7 @@ func TestAListedSentinelNeedsACertificateForItsOwnName(t *testing.T) {
 		return theirs, nil
 	}
 	config := pool.Config{Address: "rediss+sentinel://a.example:1,b.example:1/m", TLS: authority.Client, Dial: dial, Timeout: time.Minute, Clock: clock.System(), Logger: slog.Default()}
-	n, err := New(config, new(Claims))
+	n, err := New(config, new(ClusterRegistry))
 	require.NoError(t, err)
 	defer n.Close()
 

@@ -32,10 +32,10 @@ type Policy struct {
 
 	conn connection
 
-	// These outlive connections, since a futile check may end with a new one.
+	// These outlive connections, since a futile comparison may end with a new one.
 	dials        int // how many were begun
 	moves, cures backoff
-	falseAlarm   bool // the last check for a move has found no other master
+	falseAlarm   bool // the last comparison for a move has found no other master
 
 	askTook, dialTook recentTime // of questions and dials that have succeeded
 }
@@ -68,10 +68,10 @@ type connection struct {
 	lockedAt       time.Duration // when the latest call with an effect began
 	askAt, probeAt time.Duration
 
-	question question
-	check    check
-	proof    proof
-	silence  silence
+	question   question
+	comparison comparison
+	proof      proof
+	silence    silence
 }
 
 func (c *connection) use(call Call) {
@@ -81,7 +81,7 @@ func (c *connection) use(call Call) {
 }
 
 // idleBefore returns for how long the connection has been idle. For a grant or a renewal only other
-// such calls count, or the checks of a watched lock would keep it from ever getting a new connection.
+// such calls count, or the comparisons of a watched lock would keep it from ever getting a new connection.
 func (c *connection) idleBefore(call Call) time.Duration {
 	if call.Effect != 0 {
 		return call.Began - c.lockedAt
@@ -125,8 +125,8 @@ func (p *Policy) Handle(e Event, v View) (a Action) {
 		p.announced(&a, v)
 	case Answered:
 		p.answered(&a, e, v)
-	case Checked:
-		p.checked(&a, e, v)
+	case Compared:
+		p.compared(&a, e, v)
 	case Drained:
 		p.drained(&a, v)
 	case Tested:
@@ -162,7 +162,7 @@ func (p *Policy) woke(a *Action, v View) {
 
 // waits returns the ends of the waits. Each is 0 unless it is in force.
 func (c *connection) waits() [4]*time.Duration {
-	return [...]*time.Duration{&c.question.holdUntil, &c.check.holdUntil, &c.check.slowAt, &c.proof.retryAt}
+	return [...]*time.Duration{&c.question.holdUntil, &c.comparison.holdUntil, &c.comparison.slowAt, &c.proof.retryAt}
 }
 
 // WakeAt returns when the policy next needs a [Woke] event, or 0 if it needs none.
@@ -178,13 +178,13 @@ func (p *Policy) WakeAt() time.Duration {
 
 // Holds reports whether all calls wait.
 func (p *Policy) Holds() bool {
-	return p.conn.question.holdUntil != 0 || p.conn.check.holdUntil != 0 || p.conn.check.phase == draining
+	return p.conn.question.holdUntil != 0 || p.conn.comparison.holdUntil != 0 || p.conn.comparison.phase == draining
 }
 
 // MaySend says whether a call may go to the server of the connection.
 func (p *Policy) MaySend(c Call) Permit {
 	switch {
-	case p.conn.check.attendsTo(move) && c.Effect == scripts.Grants:
+	case p.conn.comparison.attendsTo(move) && c.Effect == scripts.Grants:
 		return Leaving
 	case !p.proven(c):
 		return Unproven
@@ -194,7 +194,7 @@ func (p *Policy) MaySend(c Call) Permit {
 	return Send
 }
 
-// holdUntil returns when calls stop waiting for a question or a check that begins now.
+// holdUntil returns when calls stop waiting for a question or a comparison that begins now.
 func (p *Policy) holdUntil(v View) time.Duration {
 	const (
 		setup      = 250 * time.Millisecond // ample for resolving a name, TLS and credentials

@@ -16,7 +16,7 @@ const never = -1 << 62
 type proof struct {
 	at          time.Duration // it did so at this time, or later
 	epoch       uint64        // in which witnesses named the server then
-	byWitnesses bool          // a question is likely to renew the proof, so that no check is needed
+	byWitnesses bool          // a question is likely to renew the proof, so that no comparison is needed
 	awaited     int           // no key is set until this dial, or a later one, has reached the server; 0: none
 
 	failure        error // of the latest attempt to renew it
@@ -24,7 +24,7 @@ type proof struct {
 	pause, retryAt time.Duration
 }
 
-// Failure returns why the latest question or check has brought no proof. It is nil if none has failed
+// Failure returns why the latest question or comparison has brought no proof. It is nil if none has failed
 // since the last proof.
 func (p *Policy) Failure() error { return p.conn.proof.failure }
 
@@ -34,26 +34,26 @@ func (p *Policy) Epoch() uint64 { return p.conn.proof.epoch }
 // ProvenUntil returns the last moment at which a call may begin under the latest proof.
 func (p *Policy) ProvenUntil() time.Duration { return p.conn.proof.at + ProofLasts }
 
-// AwaitsWitnesses reports whether the next proof is expected from a question, and not from a check.
+// AwaitsWitnesses reports whether the next proof is expected from a question, and not from a comparison.
 func (p *Policy) AwaitsWitnesses() bool {
-	return p.conn.proof.byWitnesses && p.conn.check.phase == unchecked
+	return p.conn.proof.byWitnesses && p.conn.comparison.phase == noComparison
 }
 
 // Proving reports whether a call lacks a proof that is under way, and no attempt to get one has
 // failed since the call began.
 func (p *Policy) Proving(c Call) bool {
-	underWay := p.Checking() || p.conn.question.phase != unasked
+	underWay := p.Comparing() || p.conn.question.phase != unasked
 	return !p.proven(c) && underWay && (p.Failure() == nil || p.conn.proof.failedAt < c.Began)
 }
 
 func (p *Policy) needsProof(c Call) bool { return p.FailoverGuard && c.Effect != 0 && !c.Redirected }
 
-func (p *Policy) awaitsCheck(c Call) bool {
+func (p *Policy) awaitsComparison(c Call) bool {
 	return p.conn.proof.awaited != 0 && (c.Effect == scripts.Grants || c.Effect == scripts.Restores)
 }
 
 func (p *Policy) proven(c Call) bool {
-	return !p.awaitsCheck(c) && (!p.needsProof(c) || c.Began <= p.ProvenUntil())
+	return !p.awaitsComparison(c) && (!p.needsProof(c) || c.Began <= p.ProvenUntil())
 }
 
 // renewProofAt returns when the next proof must begin in order to arrive before the latest one ends.
@@ -65,25 +65,25 @@ func (p *Policy) renewProofAt() time.Duration {
 // proofDue reports whether to renew the proof early, so that the calls of a busy pool need not wait.
 func (p *Policy) proofDue(c Call) bool {
 	conn := &p.conn
-	underWay := conn.check.serves(c) && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
+	underWay := conn.comparison.serves(c) && !conn.Elected || conn.proof.byWitnesses && conn.question.phase != unasked
 	return p.needsProof(c) && c.Began >= p.renewProofAt() && conn.proof.retryAt == 0 && !underWay
 }
 
-// serves reports whether the check has begun late enough to be a proof for the call.
-func (c *check) serves(call Call) bool {
+// serves reports whether the comparison has begun late enough to be a proof for the call.
+func (c *comparison) serves(call Call) bool {
 	return c.phase == draining || c.phase == dialling && call.Began <= c.latest.Began+ProofLasts
 }
 
 // prove gets the proof that a call needs, unless that is under way or backing off.
 func (p *Policy) prove(a *Action, call Call, v View) {
-	conn, c := &p.conn, &p.conn.check
-	checkHelps := (!conn.Elected || p.awaitsCheck(call)) && c.serves(call)
+	conn, c := &p.conn, &p.conn.comparison
+	comparisonHelps := (!conn.Elected || p.awaitsComparison(call)) && c.serves(call)
 	switch {
-	case conn.proof.retryAt != 0, checkHelps && c.attendsTo(lackOfProof):
-	case checkHelps && c.slowAt != 0 && c.latest.Number >= conn.proof.awaited:
+	case conn.proof.retryAt != 0, comparisonHelps && c.attendsTo(lackOfProof):
+	case comparisonHelps && c.slowAt != 0 && c.latest.Number >= conn.proof.awaited:
 		c.causes |= lackOfProof
-	case !conn.proof.byWitnesses || p.awaitsCheck(call):
-		p.startCheck(a, lackOfProof, ifDifferent, 0, v)
+	case !conn.proof.byWitnesses || p.awaitsComparison(call):
+		p.startComparison(a, lackOfProof, ifDifferent, 0, v)
 	case conn.question.phase == unasked:
 		p.ask(a, false, v)
 	}

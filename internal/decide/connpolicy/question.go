@@ -67,13 +67,13 @@ func (p *Policy) answered(a *Action, e Event, v View) {
 	}
 }
 
-// moved starts a check. Calls that have waited for the answer go on waiting, but for no longer in all.
+// moved starts a comparison. Calls that have waited for the answer go on waiting, but for no longer in all.
 func (p *Policy) moved(a *Action, holdUntil time.Duration, v View) {
 	longest := firstPause
 	if p.falseAlarm {
 		longest = probeEvery
 	}
-	if !p.conn.check.attendsTo(move) && p.allow(&p.moves, v.Now, longest) {
-		p.startCheck(a, move, always, holdUntil, v)
+	if !p.conn.comparison.attendsTo(move) && p.allow(&p.moves, v.Now, longest) {
+		p.startComparison(a, move, always, holdUntil, v)
 	}
 }

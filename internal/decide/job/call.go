@@ -8,7 +8,7 @@ import (
 
 // Settings are the options of a call.
 type Settings struct {
-	Terms
+	Timing
 	MaxAttempts  int // 0: no limit
 	WaitForGuard bool
 	Retry        Delay                               // after a refusal

@@ -72,7 +72,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	require.NoError(t, f.Parse(words[2:]))
 	if s.call == nil {
 		s.call = job.NewCall(settings, start)
-		s.vigil = job.Vigil{Terms: settings.Terms, Began: start}
+		s.vigil = job.Vigil{Timing: settings.Timing, Began: start}
 	}
 	if trace.Began != 0 {
 		for node, digit := range *maybe {

@@ -17,7 +17,7 @@ func (w *watch) sawFree(began, now, window time.Duration) {
 // A Vigil applies the rule "plain" to a caller that waits like any other, and waits out the pauses of
 // the guards. It only watches for runs if the window is positive.
 type Vigil struct {
-	Terms
+	Timing
 	Began time.Duration
 	watch watch // zero until a look during a pause has found the name free
 }

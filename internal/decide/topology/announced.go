@@ -6,7 +6,7 @@ func Addresses(witness, announced string) []string {
 }
 
 // SameMaster reports whether the Sentinels at two endpoints name one server, as a [Poll] counts it.
-func SameMaster(witness string, c Claim, otherWitness string, other Claim) bool {
+func SameMaster(witness string, c Nomination, otherWitness string, other Nomination) bool {
 	c.located, other.located = seenFrom(witness, c.Endpoint), seenFrom(otherWitness, other.Endpoint)
 	return c.sameServer(other)
 }

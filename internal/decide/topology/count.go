@@ -10,10 +10,10 @@ import (
 
 // count is the votes of a poll.
 type count struct {
-	claims []Claim // one for each Sentinel that has answered
-	size   int     // of the group
-	needed int     // votes for one master
-	// byEpoch keeps apart the claims for one server in different epochs. Another server may have been
+	nominations []Nomination // one for each Sentinel that has answered
+	size        int          // of the group
+	needed      int          // votes for one master
+	// byEpoch keeps apart the nominations for one server in different epochs. Another server may have been
 	// the master between them, which matters to the failover guard.
 	byEpoch bool
 }
@@ -32,7 +32,7 @@ func (p *Poll) count() (c count) {
 		}
 		if voter := voterOf(endpoint, r); !voters[voter] {
 			voters[voter] = true
-			c.claims = append(c.claims, r.Master)
+			c.nominations = append(c.nominations, r.Master)
 		}
 		ids[r.ID] = true
 		for _, peer := range r.Peers {
@@ -70,16 +70,18 @@ func (p *Poll) isOutsider(r Report) (outsider bool) {
 // voterOf is the same for all addresses of a Sentinel, if that tells who it is.
 func voterOf(endpoint string, r Report) string { return cmp.Or(r.ID, r.Process, endpoint) }
 
-// supporters returns the master of a claim, with all claims that name the same server.
-func (c count) supporters(claim Claim) Master {
-	differs := func(other Claim) bool { return !claim.sameServer(other) || c.byEpoch && other.Epoch != claim.Epoch }
-	agreeing := slices.DeleteFunc(slices.Clone(c.claims), differs)
-	return Master{claims: agreeing, majority: len(agreeing) >= c.needed}
+// supporters returns the master of a nomination, with all nominations that name the same server.
+func (c count) supporters(nomination Nomination) Master {
+	differs := func(other Nomination) bool {
+		return !nomination.sameServer(other) || c.byEpoch && other.Epoch != nomination.Epoch
+	}
+	agreeing := slices.DeleteFunc(slices.Clone(c.nominations), differs)
+	return Master{nominations: agreeing, majority: len(agreeing) >= c.needed}
 }
 
 func (c count) majority() (Master, bool) {
-	for _, claim := range c.claims {
-		if m := c.supporters(claim); m.majority {
+	for _, nomination := range c.nominations {
+		if m := c.supporters(nomination); m.majority {
 			return m, true
 		}
 	}
@@ -88,12 +90,12 @@ func (c count) majority() (Master, bool) {
 
 // newest returns the master with the highest epoch and then the most votes, if there is only one.
 func (c count) newest() (best Master, ok bool) {
-	for _, claim := range c.claims {
-		m := c.supporters(claim)
-		switch order := cmp.Or(cmp.Compare(m.Epoch(), best.Epoch()), len(m.claims)-len(best.claims)); {
+	for _, nomination := range c.nominations {
+		m := c.supporters(nomination)
+		switch order := cmp.Or(cmp.Compare(m.Epoch(), best.Epoch()), len(m.nominations)-len(best.nominations)); {
 		case order > 0:
 			best, ok = m, true
-		case order == 0 && !slices.Contains(best.claims, claim):
+		case order == 0 && !slices.Contains(best.nominations, nomination):
 			ok = false
 		}
 	}
@@ -131,8 +133,8 @@ func (p *Poll) failure(c count) error {
 			outage = cmp.Or(outage, r.Err)
 		}
 	}
-	for _, claim := range c.claims {
-		votes = max(votes, len(c.supporters(claim).claims))
+	for _, nomination := range c.nominations {
+		votes = max(votes, len(c.supporters(nomination).nominations))
 	}
 	e, needed := &NoMasterError{cause: cmp.Or(refusal, outage)}, 1
 	switch {

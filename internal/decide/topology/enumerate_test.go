@@ -34,7 +34,7 @@ func randomState(random *rand.Rand) state {
 	redis6, resetsMeet, votes := random.IntN(4) == 0, random.IntN(2) == 0, map[string]int{}
 	for i := range size {
 		epoch := random.Uint64N(3)
-		r := topology.Report{Master: topology.Claim{Endpoint: fmt.Sprint("master", epoch, ":1"), Epoch: epoch}, Quorum: size/2 + 1}
+		r := topology.Report{Master: topology.Nomination{Endpoint: fmt.Sprint("master", epoch, ":1"), Epoch: epoch}, Quorum: size/2 + 1}
 		if random.IntN(2) == 0 {
 			r.Master.RunID = fmt.Sprint("run", epoch)
 		}

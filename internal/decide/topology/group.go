@@ -10,7 +10,7 @@ import (
 type Report struct {
 	ID      string // by which its peers know it; empty before Redis 6.2, or if an ACL hides it
 	Process string // its own run id, which stands in for a missing ID; may be empty, too
-	Master  Claim
+	Master  Nomination
 	// MasterDown says that the Sentinel cannot reach that master. Its vote counts all the same.
 	MasterDown bool
 	Quorum     int

@@ -18,8 +18,8 @@ type Poll struct {
 	asked     []string
 	answers   map[string]Report
 	announced []Peer        // in the answers, and those remembered ones that have been asked
-	deadline  time.Duration // of the patience, which starts again with the first claim
-	claimed   bool          // an informed Sentinel has named a master
+	deadline  time.Duration // of the patience, which starts again with the first nomination
+	nominated bool          // an informed Sentinel has named a master
 
 	// Only these Sentinels are asked, until they have answered or it is widenAt. Then it is nil.
 	first   []string
@@ -60,8 +60,8 @@ func (p *Poll) Add(endpoint string, r Report, now time.Duration) {
 	for _, peer := range r.Peers {
 		p.announced = appendPeers(p.announced, Peer{peer.ID, seenFrom(endpoint, peer.Endpoint)}, peer)
 	}
-	if r.Informed() && !p.claimed {
-		p.claimed, p.deadline = true, now+p.group.patience
+	if r.Informed() && !p.nominated {
+		p.nominated, p.deadline = true, now+p.group.patience
 	}
 	p.group.remember(p.announced)
 	p.group.note(endpoint, r)
@@ -84,10 +84,10 @@ func (p *Poll) Next(now time.Duration) Step {
 		p.first, g.lastMajority, p.deadline = nil, nil, now+g.patience
 	}
 	step, overdue := Step{Ask: p.unasked(g.listed)}, now >= p.deadline
-	if !p.claimed && (overdue || len(p.pending()) == 0) {
+	if !p.nominated && (overdue || len(p.pending()) == 0) {
 		p.announced = appendPeers(p.announced, g.peers...)
 	}
-	if !p.claimed || g.listedInReach() < count.size {
+	if !p.nominated || g.listedInReach() < count.size {
 		step.Ask = append(step.Ask, p.unasked(p.leads())...)
 	}
 	// An announced address that has failed before may be out of reach for good, as behind NAT.
@@ -104,14 +104,14 @@ func (p *Poll) Next(now time.Duration) Step {
 func (p *Poll) listedSupporters(m Master) []string {
 	return slices.DeleteFunc(slices.Clone(p.group.listed), func(endpoint string) bool {
 		r, answered := p.answers[endpoint]
-		return !answered || r.Err != nil || !slices.Contains(m.claims, r.Master)
+		return !answered || r.Err != nil || !slices.Contains(m.nominations, r.Master)
 	})
 }
 
 // leads returns the announced endpoints that may bring another vote.
 func (p *Poll) leads() (endpoints []string) {
 	for _, peer := range p.announced {
-		if !p.claimed || !p.group.reachedElsewhere(peer) {
+		if !p.nominated || !p.group.reachedElsewhere(peer) {
 			endpoints = append(endpoints, peer.Endpoint)
 		}
 	}

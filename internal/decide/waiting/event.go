@@ -63,7 +63,7 @@ type View struct {
 	Now           time.Duration
 	UntilDeadline time.Duration // very long if the caller has no deadline
 	Node          int           // where to queue, leaving out [Waiter.Avoided]
-	ClaimWindow   time.Duration // see [ClaimWindow]
+	ClaimTime     time.Duration // see [ClaimTime]
 	ClaimedUntil  time.Duration // the end of the claim of the waiter that this process has last woken
 	MinSleep      time.Duration // bounds the load of a process that waits for many names
 	Contended     bool          // the process has met rivals within [ContendedFor]

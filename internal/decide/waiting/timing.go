@@ -22,24 +22,24 @@ const (
 // Random returns a duration in [0, n), for a positive n.
 type Random func(n time.Duration) time.Duration
 
-// ClaimWindow returns how long a woken waiter may take to reach a node. The timeout bounds it,
+// ClaimTime returns how long a woken waiter may take to reach a node. The timeout bounds it,
 // because the machine may have been suspended during a round trip.
-func ClaimWindow(roundTrip, timeout time.Duration) time.Duration {
+func ClaimTime(roundTrip, timeout time.Duration) time.Duration {
 	return min(4*roundTrip, timeout, maxSleep) + 5*time.Millisecond
 }
 
 // AfterClaim returns how long it takes until a claim has certainly been used or has expired.
-func AfterClaim(window time.Duration) time.Duration { return min(window, maxBackoff) * 3 / 2 }
+func AfterClaim(claimTime time.Duration) time.Duration { return min(claimTime, maxBackoff) * 3 / 2 }
 
 // Yield returns how long a single attempt, which joins no queue, is delayed by the yield rule.
-func Yield(window, untilDeadline time.Duration) time.Duration {
-	return min(AfterClaim(window), untilDeadline/2)
+func Yield(claimTime, untilDeadline time.Duration) time.Duration {
+	return min(AfterClaim(claimTime), untilDeadline/2)
 }
 
 // Sweeps reports whether a release wakes a waiter at every node. That is rare after a short hold,
 // where the extra commands would lower the rate of hand-overs.
-func Sweeps(held, window time.Duration, random Random) bool {
-	return held > window || random(sweepOneIn) == 0
+func Sweeps(held, claimTime time.Duration, random Random) bool {
+	return held > claimTime || random(sweepOneIn) == 0
 }
 
 // Rounds returns how long the sleeps between so many attempts of a head take, if the first one

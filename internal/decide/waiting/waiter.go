@@ -79,7 +79,7 @@ func (w *Waiter) next(e Event, v View) Step {
 		return w.refused(e.Refusal, v)
 	case JoinSent: // rejoin
 		w.node, w.sent, w.placed, w.woken = v.Node, true, false, false
-		return w.sleep(v, w.capToDeadline(v, v.ClaimWindow+replySlack), Try)
+		return w.sleep(v, w.capToDeadline(v, v.ClaimTime+replySlack), Try)
 	case JoinUnsent:
 		w.sent = false
 		return w.withoutQueue(v)
@@ -138,7 +138,7 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
 		w.splits++
 		// Rivals need about as long as this attempt did, unless it waited for a node that hangs.
-		attempt := min(max(r.Took, minRoundTrip), v.ClaimWindow)
+		attempt := min(max(r.Took, minRoundTrip), v.ClaimTime)
 		w.splitDelay = min(w.retryDelay(v), minRoundTrip+w.Random(doubled(attempt, w.splits)))
 	}
 	return w.join()
@@ -161,7 +161,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 		w.lackedAt = max(w.refusedAt, 1)
 	}
 	switch {
-	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimWindow) && !w.avoided.Has(w.node): // follow
+	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimTime) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
 		return w.join()
 	case split && (free || !w.refusal.ByQuorum || w.hasTurn): // split
@@ -171,7 +171,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 	}
 	lacksReaders := w.refusal.Shared && !p.Shared && !v.OnlyNode
 	stray := !free && (v.Stray || lacksReaders)
-	afterClaim := max(AfterClaim(v.ClaimWindow), min(p.Claim, maxBackoff), v.MinSleep)
+	afterClaim := max(AfterClaim(v.ClaimTime), min(p.Claim, maxBackoff), v.MinSleep)
 	switch {
 	case v.Now-w.progressAt >= maxBackoff: // recheck
 		return Step{Do: Try}
@@ -182,7 +182,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case free && p.Ahead == 0 && w.refusal.Barred && !v.PollOnly: // bar: only a turn would let it in
 		return w.sleep(v, afterClaim, Join)
 	case free && p.Ahead > 0 && !p.WokeHead && w.mayHaveHiddenRelease(v): // split
-		return w.sleep(v, max(v.ClaimWindow, v.MinSleep), Join)
+		return w.sleep(v, max(v.ClaimTime, v.MinSleep), Join)
 	case free && p.Ahead == 0, v.PollOnly && !w.tried: // yield, but leave time for an attempt
 		return w.sleep(v, w.capToDeadline(v, afterClaim), Try)
 	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
@@ -219,14 +219,14 @@ func (w *Waiter) untilClaimEnds(v View) time.Duration {
 // recheck or an older client's release that has met that vote has woken nobody, and neither does the
 // cleanup of a defeat.
 func (w *Waiter) mayHaveHiddenRelease(v View) bool {
-	return w.tried && !w.refusal.Refused.Has(w.node) && v.Now-w.refusedAt <= 2*v.ClaimWindow
+	return w.tried && !w.refusal.Refused.Has(w.node) && v.Now-w.refusedAt <= 2*v.ClaimTime
 }
 
 // withoutQueue returns the sleep of a waiter that has no place.
 func (w *Waiter) withoutQueue(v View) Step {
 	switch {
 	case !w.tried: // yield
-		return w.sleep(v, max(min(w.retryDelay(v), Yield(v.ClaimWindow, v.UntilDeadline)), w.untilClaimEnds(v)), Try)
+		return w.sleep(v, max(min(w.retryDelay(v), Yield(v.ClaimTime, v.UntilDeadline)), w.untilClaimEnds(v)), Try)
 	case w.splitDelay > 0: // split
 		return w.sleep(v, w.splitDelay, Try)
 	}

@@ -225,12 +225,12 @@ func (s *sentinelCall) addOnce(r *Roster, e *Entry) {
 func (s *sentinelCall) noteVotes(r *Roster) {
 	for i := range r.Entries {
 		e := &r.Entries[i]
-		claim := s.said[e.Endpoint].Master
+		nomination := s.said[e.Endpoint].Master
 		agrees := func(other Entry) bool {
-			return other.Err == nil && topology.SameMaster(e.Endpoint, claim, other.Endpoint, s.said[other.Endpoint].Master)
+			return other.Err == nil && topology.SameMaster(e.Endpoint, nomination, other.Endpoint, s.said[other.Endpoint].Master)
 		}
 		if e.Err == nil {
-			e.Vote, e.Names = r.Entries[slices.IndexFunc(r.Entries, agrees)].Endpoint, topology.Addresses(e.Endpoint, claim.Endpoint)[:1]
+			e.Vote, e.Names = r.Entries[slices.IndexFunc(r.Entries, agrees)].Endpoint, topology.Addresses(e.Endpoint, nomination.Endpoint)[:1]
 		}
 	}
 }

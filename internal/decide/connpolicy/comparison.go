@@ -6,10 +6,10 @@ import (
 	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
-// check is the one comparison with a new connection that counts. It has further dials if its first
-// is slow, or began too early for a call. The zero value says that there is no check.
-type check struct {
-	phase     checkPhase
+// A comparison finds out where a new connection leads. One counts at a time. It has further dials if its first
+// is slow, or began too early for a call. The zero value says that there is no comparison.
+type comparison struct {
+	phase     comparisonPhase
 	first     int           // the number of the first dial that began after all the evidence
 	latest    Dialling      // the newest of its dials
 	slowAt    time.Duration // when that dial counts as slow; 0 once it does
@@ -18,15 +18,15 @@ type check struct {
 	holdUntil time.Duration
 }
 
-// attendsTo reports whether the check has the cause, and is not so slow that it needs another dial.
-func (c *check) attendsTo(cause causes) bool {
+// attendsTo reports whether the comparison has the cause, and is not so slow that it needs another dial.
+func (c *comparison) attendsTo(cause causes) bool {
 	return c.causes&cause != 0 && (c.slowAt != 0 || c.phase == draining)
 }
 
-type checkPhase uint8
+type comparisonPhase uint8
 
 const (
-	unchecked checkPhase = iota
+	noComparison comparisonPhase = iota
 	dialling
 	draining // the new connection is ready, and waits for the calls in flight
 )
@@ -50,10 +50,10 @@ const (
 	always
 )
 
-// startCheck adds a cause and a dial. Calls wait until holdUntil at most, and not at all if that is 0.
-func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.Duration, v View) {
-	c := &p.conn.check
-	newEvidence := c.phase == unchecked || cause&^(c.causes|lackOfProof) != 0 || t > c.takeover
+// startComparison adds a cause and a dial. Calls wait until holdUntil at most, and not at all if that is 0.
+func (p *Policy) startComparison(a *Action, cause causes, t takeover, holdUntil time.Duration, v View) {
+	c := &p.conn.comparison
+	newEvidence := c.phase == noComparison || cause&^(c.causes|lackOfProof) != 0 || t > c.takeover
 	c.causes, c.takeover, c.holdUntil = c.causes|cause, max(c.takeover, t), max(c.holdUntil, holdUntil)
 	if c.phase == draining {
 		return
@@ -65,15 +65,15 @@ func (p *Policy) startCheck(a *Action, cause causes, t takeover, holdUntil time.
 	a.Do, a.Dial = a.Do|Dial, c.latest
 }
 
-// Checking reports whether a check is under way.
-func (p *Policy) Checking() bool { return p.conn.check.phase != unchecked }
+// Comparing reports whether a comparison is under way.
+func (p *Policy) Comparing() bool { return p.conn.comparison.phase != noComparison }
 
 // Quarantines reports whether the restart guard would take any new connection for a restart.
 func (p *Policy) Quarantines() bool { return p.RestartGuard && p.conn.Anonymous }
 
 func (p *Policy) probeDue(call Call) bool {
 	c := &p.conn
-	return (call.Began >= c.probeAt || c.idleBefore(call) >= LongIdle) && c.check.causes&schedule == 0 && !p.Quarantines()
+	return (call.Began >= c.probeAt || c.idleBefore(call) >= LongIdle) && c.comparison.causes&schedule == 0 && !p.Quarantines()
 }
 
 func (p *Policy) probe(a *Action, idle time.Duration, v View) {
@@ -83,7 +83,7 @@ func (p *Policy) probe(a *Action, idle time.Duration, v View) {
 			holdUntil = p.holdUntil(v)
 		}
 	}
-	p.startCheck(a, schedule, t, holdUntil, v)
+	p.startComparison(a, schedule, t, holdUntil, v)
 }
 
 func (p *Policy) scheduleProbe(now time.Duration) {
@@ -130,18 +130,18 @@ func (p *Policy) refused(a *Action, call Call, kind refusal.Kind, v View) {
 	if !curable {
 		return
 	}
-	c := &p.conn.check
+	c := &p.conn.comparison
 	untried := !v.Worked && v.Now-p.conn.since < Settled // Another new connection would fare no better.
 	if c.phase == draining || !c.attendsTo(cure) && !untried && p.allow(&p.cures, v.Now, r.maxBackoff) {
-		p.startCheck(a, cure, r.takeover, p.holdUntil(v), v)
+		p.startComparison(a, cure, r.takeover, p.holdUntil(v), v)
 	}
 	if c.causes&cure != 0 && p.Holds() {
 		a.Do |= Retry
 	}
 }
 
-func (p *Policy) checked(a *Action, e Event, v View) {
-	c := &p.conn.check
+func (p *Policy) compared(a *Action, e Event, v View) {
+	c := &p.conn.comparison
 	if e.Finding == SameServer {
 		p.dialTook.note(v.Now - e.Dial.Began)
 		p.reached(e.Dial, e.Epoch)
@@ -171,21 +171,21 @@ func (p *Policy) checked(a *Action, e Event, v View) {
 		return
 	}
 	old := *c
-	if p.endCheck(v); !newest && old.causes&lackOfProof != 0 { // Newer calls wait for the newer dials.
-		*c = check{phase: dialling, first: e.Dial.Number + 1, latest: old.latest, slowAt: old.slowAt, causes: lackOfProof}
+	if p.endComparison(v); !newest && old.causes&lackOfProof != 0 { // Newer calls wait for the newer dials.
+		*c = comparison{phase: dialling, first: e.Dial.Number + 1, latest: old.latest, slowAt: old.slowAt, causes: lackOfProof}
 	}
 }
 
 func (p *Policy) drained(a *Action, v View) {
-	if v.InFlight == 0 || p.conn.check.takeover == always {
+	if v.InFlight == 0 || p.conn.comparison.takeover == always {
 		a.Do |= Switch
 	}
-	p.endCheck(v)
+	p.endComparison(v)
 }
 
-func (p *Policy) endCheck(v View) {
-	if p.conn.check.causes&schedule != 0 {
+func (p *Policy) endComparison(v View) {
+	if p.conn.comparison.causes&schedule != 0 {
 		p.scheduleProbe(v.Now)
 	}
-	p.conn.check = check{}
+	p.conn.comparison = comparison{}
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/redquorum/go-redlock/internal/slots"
 )
 
-// Claims keeps one cluster from voting as several nodes of a Locker. The zero value is ready to use.
-type Claims struct {
+// ClusterRegistry keeps one cluster from voting as several nodes of a Locker. The zero value is ready to use.
+type ClusterRegistry struct {
 	mu    sync.Mutex
 	nodes map[*direct]map[string]bool // the ids of the members of each node that may vote
 }
 
-// claim returns an error if a server of the map belongs to another node.
-func (c *Claims) claim(n *direct, m slots.Map) error {
+// register returns an error if a server of the map belongs to another node.
+func (c *ClusterRegistry) register(n *direct, m slots.Map) error {
 	ids := make(map[string]bool)
 	for _, r := range m.Ranges {
 		for _, member := range r.Members {
@@ -24,9 +24,9 @@ func (c *Claims) claim(n *direct, m slots.Map) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for other, claimed := range c.nodes {
+	for other, registered := range c.nodes {
 		for id := range ids {
-			if other != n && claimed[id] {
+			if other != n && registered[id] {
 				return fmt.Errorf("%w as %s, which has one vote: give its members in one redis+cluster:// URL", slots.ErrSameCluster, other.Name())
 			}
 		}

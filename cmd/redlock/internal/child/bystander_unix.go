@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// A witness is a helper in the process group that we share with the command. It gets the signals that go
+// A bystander is a helper in the process group that we share with the command. It gets the signals that go
 // to the whole group, and so tells them from those that were sent to us alone, which we must pass on.
 // Go does not show where a signal has come from.
-type witness struct {
+type bystander struct {
 	*helper
 	unread    int           // replies that were too late for their request
 	unmatched signalCounts  // the group's signals whose copies we have not read yet
@@ -24,23 +24,23 @@ type witness struct {
 // signalCounts has a number for each signal.
 type signalCounts [32]uint16
 
-// startWitness starts program as a witness, or returns nil.
-func startWitness(program string) *witness {
-	h, err := startHelper(&exec.Cmd{Path: program}, witnessRole)
+// startBystander starts program as a bystander, or returns nil.
+func startBystander(program string) *bystander {
+	h, err := startHelper(&exec.Cmd{Path: program}, bystanderRole)
 	if err != nil {
 		return nil
 	}
-	return &witness{helper: h}
+	return &bystander{helper: h}
 }
 
-// awaitReady returns false if the witness has died instead.
-func (w *witness) awaitReady() bool {
+// awaitReady returns false if the bystander has died instead.
+func (w *bystander) awaitReady() bool {
 	_, err := receive[signalCounts](w.pipes)
 	return err == nil
 }
 
-// ask returns the signals since the last request, or none if the witness does not answer.
-func (w *witness) ask() (counts signalCounts) {
+// ask returns the signals since the last request, or none if the bystander does not answer.
+func (w *bystander) ask() (counts signalCounts) {
 	err := send(w.pipes, byte(0))
 	if err != nil {
 		return signalCounts{}
@@ -55,9 +55,9 @@ func (w *witness) ask() (counts signalCounts) {
 	return counts
 }
 
-// update fetches the witness's new signals. The system merges signals that come in quick succession, so
+// update fetches the bystander's new signals. The system merges signals that come in quick succession, so
 // some are never matched. They must not hide later ones.
-func (w *witness) update() {
+func (w *bystander) update() {
 	now := time.Now()
 	for s, n := range w.ask() {
 		if now.Sub(w.countedAt[s]) > together {
@@ -71,7 +71,7 @@ func (w *witness) update() {
 }
 
 // match reports whether a signal that we have read went to the whole group.
-func (w *witness) match(s syscall.Signal) bool {
+func (w *bystander) match(s syscall.Signal) bool {
 	w.update()
 	if w.unmatched[s] == 0 {
 		return false
@@ -84,12 +84,12 @@ func (w *witness) match(s syscall.Signal) bool {
 	return true
 }
 
-// serveAsWitness must run on the main thread. The system signals the newest process of a group first, and
+// serveAsBystander must run on the main thread. The system signals the newest process of a group first, and
 // prefers its main thread. So a signal about which redlock asks has been handled before the request is read.
-func serveAsWitness(p pipes) {
+func serveAsBystander(p pipes) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, slices.Concat(ending, crashing, others, stopping)...)
-	var counts signalCounts // The first reply says that the witness is ready.
+	var counts signalCounts // The first reply says that the bystander is ready.
 	for send(p, counts) == nil {
 		if _, err := receive[byte](p); err != nil {
 			return

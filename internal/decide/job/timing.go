@@ -2,8 +2,8 @@ package job
 
 import "time"
 
-// Terms are the two durations on which all callers of a job agree.
-type Terms struct {
+// Timing has the two durations on which all callers of a job agree.
+type Timing struct {
 	Window time.Duration // callers that begin within so long of the first do not repeat its run
 	Wait   time.Duration // for how long a caller retries
 }
@@ -21,32 +21,32 @@ func DefaultWait(window time.Duration) time.Duration {
 }
 
 // Hold returns for how long the keys of a run last, at least.
-func (t Terms) Hold() time.Duration { return t.Window + t.Wait }
+func (t Timing) Hold() time.Duration { return t.Window + t.Wait }
 
 // Validity returns for how long a runner may rely on its lock without a renewal, if clocks can
 // differ by drift during the hold. The keys must outlast the lock by a wait.
-func (t Terms) Validity(drift time.Duration) time.Duration { return t.Hold() - max(drift, t.Wait) }
+func (t Timing) Validity(drift time.Duration) time.Duration { return t.Hold() - max(drift, t.Wait) }
 
 // KeepUntil returns when the keys end of a run that began at some time, and is released now.
-func (t Terms) KeepUntil(began, now time.Duration) time.Duration {
+func (t Timing) KeepUntil(began, now time.Duration) time.Duration {
 	return max(began+t.Hold(), now+t.Wait)
 }
 
 // PauseRetry returns how often a caller tries during the pause of a guard. A window must not pass
 // between two looks, even if a few of them fail.
-func (t Terms) PauseRetry() time.Duration {
+func (t Timing) PauseRetry() time.Duration {
 	if t.Window <= 0 { // There is no job.
 		return time.Second
 	}
 	return min(max(t.Window/8, 50*time.Millisecond), time.Second)
 }
 
-// OverlapWarning is the message for a skip that [Terms.Overlap] suspects.
+// OverlapWarning is the message for a skip that [Timing.Overlap] suspects.
 const OverlapWarning = "job skipped for an earlier run: its interval must be longer than the window, and than the job, plus the wait"
 
 // Overlap reports whether a skip is probably a mistake, given the TTL that the other run's keys have
 // left and how long the call has taken. That run began at least so much earlier than the call.
-func (t Terms) Overlap(left, took time.Duration) (earlier time.Duration, suspect bool) {
+func (t Timing) Overlap(left, took time.Duration) (earlier time.Duration, suspect bool) {
 	earlier = t.Hold() - left - took
 	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
 	return earlier, earlier >= t.Window-jitter
