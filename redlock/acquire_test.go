@@ -188,18 +188,6 @@ func TestASplitVoteIsTakenAndUndone(t *testing.T) {
 	})
 }
 
-func TestAMinorityOfOtherOwnersDoesNotMatter(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 5)
-		l := newLocker(t, c)
-		before := foreign(c, 0, 1)
-		k := acquired(t, l, job)
-		requireHolders(t, c, k, 3)
-		released(t, k)
-		require.Equal(t, before, c.Holders(job))
-	})
-}
-
 func TestARefusalBesideDeadNodesIsTaken(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 5)

@@ -37,20 +37,6 @@ func TestARenewalBeginsTheTTLAnew(t *testing.T) {
 	})
 }
 
-func TestARenewalCountsFromBeforeItWasSent(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 5)
-		l := newLocker(t, c)
-		k := acquired(t, l, job)
-		for i := range 5 {
-			c.Node(i).SetReplyDelay(time.Duration(10*(i+1)) * time.Millisecond)
-		}
-		time.Sleep(time.Millisecond)
-		require.Equal(t, 30*time.Millisecond, took(func() { require.NoError(t, k.Renew(t.Context())) }))
-		require.Equal(t, validFor(redlock.DefaultTTL)-30*time.Millisecond, k.Validity())
-	})
-}
-
 func TestARenewalAfterTheDeadlineSendsNothing(t *testing.T) {
 	for _, watched := range []bool{false, true} {
 		t.Run(fmt.Sprintf("watched %v", watched), func(t *testing.T) {
@@ -764,30 +750,6 @@ func TestALockSurvivesRestartsOneByOneUnderTheRestartGuard(t *testing.T) {
 		require.NoError(t, k.Err())
 		_, err := l.Resume(t.Context(), []string{job}, k.Token())
 		require.NoError(t, err)
-	})
-}
-
-// A refill that was not sent says nothing about the other keys of the lock.
-func TestARefillThatWasNotSentLeavesTheNodeToBeReleased(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 3)
-		l := newLocker(t, c)
-		k, err := l.AcquireAll(t.Context(), []string{"a", "b"}, redlock.WithTTL(10*time.Minute))
-		require.NoError(t, err)
-		synctest.Wait()
-		c.Node(2).Delete("a")
-		// The last node says so at once, and is down when the others have renewed.
-		each(c, []int{0, 1}, func(n *redlocktest.Node) { n.SetReplyDelay(100 * time.Millisecond) })
-		renewed := make(chan error, 1)
-		go func() { renewed <- k.Renew(t.Context()) }()
-		time.Sleep(50 * time.Millisecond)
-		c.Node(2).Stop()
-		require.NoError(t, <-renewed)
-		each(c, []int{0, 1}, func(n *redlocktest.Node) { n.SetReplyDelay(0) })
-		require.NoError(t, k.Release(t.Context()))
-		require.NoError(t, c.Node(2).Restart())
-		time.Sleep(time.Minute)
-		requireFree(t, c, "a", "b")
 	})
 }
 

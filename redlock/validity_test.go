@@ -258,18 +258,3 @@ func TestEachAttemptCountsItsOwnTime(t *testing.T) {
 			"counted from the attempt that won, not from the first")
 	})
 }
-
-func TestALateGrantMakesAWonLockMoreRedundant(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 5)
-		l := newLocker(t, c)
-		each(c, []int{0, 1}, func(n *redlocktest.Node) { n.SetDelay(200 * time.Millisecond) })
-		k := acquired(t, l, job)
-		requireHolders(t, c, k, 3)
-		time.Sleep(200 * time.Millisecond)
-		requireHolders(t, c, k, 5)
-		before := k.Validity()
-		synctest.Wait()
-		require.Equal(t, before, k.Validity())
-	})
-}

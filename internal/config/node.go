@@ -1,0 +1,56 @@
+package config
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/poolhooks"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// PoolConfig returns the configuration of one node's pool. It is the only way from options to a pool,
+// whichever constructor was called. given says how that node is reached, and list has the options of its
+// list, which is c or c.Previous.
+//
+// A field that is not named here keeps the value of the list's options. Each has its class in
+// TestEveryFieldOfAPoolHasASource.
+func (c *Locker) PoolConfig(given pool.Config, list *Locker) pool.Config {
+	n := list.Node
+	n.KeyPrefix = list.KeyPrefix
+
+	// One attempt waits for the nodes of both lists.
+	n.Timeout = c.Node.Timeout
+	n.Clock = c.Clock
+
+	n.Address = given.Address
+	n.Redigo = given.Redigo
+	*poolhooks.Of(&n) = *poolhooks.Of(&given)
+	n.TLS = cmp.Or(given.TLS, n.TLS)
+	n.MaxLifetime = cmp.Or(given.MaxLifetime, n.MaxLifetime)
+	if given.Dial != nil {
+		n.Dial = given.Dial
+	}
+	if given.Credentials != nil {
+		n.Credentials = given.Credentials
+	}
+	if given.NextCredentials != nil {
+		n.NextCredentials = given.NextCredentials
+	}
+	if given.Moved != nil {
+		n.Moved = given.Moved
+	}
+	return n
+}
+
+// Guards are the fields of a pool.Config on which exclusion depends. A larger value is safer.
+type Guards struct{ Restart, Failover, Delay time.Duration }
+
+// GuardsOf returns the guards of a node.
+func GuardsOf(n pool.Config) Guards { return Guards{n.RestartGuard, n.FailoverGuard, n.FailoverDelay} }
+
+// Raise makes the guards of a node at least g.
+func (g Guards) Raise(n *pool.Config) {
+	n.RestartGuard = max(n.RestartGuard, g.Restart)
+	n.FailoverGuard = max(n.FailoverGuard, g.Failover)
+	n.FailoverDelay = max(n.FailoverDelay, g.Delay)
+}
