@@ -14,8 +14,8 @@ import (
 )
 
 const aboutHolding = `One process holds one lock in Do, with a TTL of %v, and is otherwise idle. The servers count for %v, and the
-figures are sums over all of them. Commands include those within scripts and those that set up a connection. What an equal setup
-without a client counts at the same time is subtracted, so a figure for Sentinels can be off by some tenths. There are no replicas.
+figures are sums over all of them. Commands include those within scripts and those that set up a connection. Sentinels also talk
+among themselves, so we subtract the counts of an idle setup, which can be off by some tenths. There are no replicas.
 Do also [watches its lock](guarantees.md#12-a-holder-learns-of-a-loss-promptly), so renewals are only a part of the commands.`
 
 // A deployment is a running setup of servers that counts as one node.

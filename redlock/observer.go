@@ -79,8 +79,8 @@ type Lost struct {
 	Shared bool          // the lock is a reader's
 }
 
-// ReleaseDone is the first Release of a lock, once its result is certain. That may
-// be after Release returned, if its context ended.
+// ReleaseDone reports the result of a lock's first Release. If the context of that call has ended
+// early, the event can come after Release has returned.
 type ReleaseDone struct {
 	Names    []string      // of the lock, sorted
 	Held     time.Duration // from the acquisition to the call

@@ -35,7 +35,9 @@ func (c *Lock) Job() job.Timing {
 }
 
 // ReliesOnWindow reports whether this is a job whose runner may rely on its lock for the whole window,
-// without a renewal. A guard must then cover the window, as it covers a TTL.
+// without a renewal. A guard must then cover the window, as it covers a TTL. With a long window, the
+// keys beyond the TTL only say that the job has run, which no guard has to outlast. The runner cannot
+// rely on them for the length of its own guard, because a rival's may be shorter.
 func (c *Lock) ReliesOnWindow() bool { return c.Once && !c.LongWindow }
 
 // firstTTL returns the TTL that the first validity of a lock comes from.

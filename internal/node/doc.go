@@ -19,6 +19,10 @@
 //
 // # Clusters
 //
+// A cluster is one vote, because a quorum across its shards would give two holders after a single
+// failover. Under the failover guard all locks share one slot, so that the marker moves with them.
+// Importing another slot then costs a pause, because the same rise of the epoch can win a lost slot back.
+//
 // Any plain address may turn out to be a member of a cluster, so its node begins as one. At first
 // use it asks all listed addresses, and waits half a node timeout for a majority. From then on, a
 // server must show a slot map with most of the known members: on each new connection, and ahead of

@@ -11,6 +11,9 @@ import (
 // This file is the only place that derives key names. A lock's key is its prefix and name. Its side
 // keys are a prefix of their own and the lock's key, and a script declares them behind the lock keys.
 //
+// Side keys get a hash tag only after CROSSSLOT, so that a server which accepts the plain names keeps
+// its stored counters. Renewing and releasing need the lock keys alone.
+//
 // A side key belongs to one lock or semaphore. This file adds to names, and every result is also a
 // valid name. So a key that looks like such a result has its side keys escaped; see [sideKey].
 //

@@ -11,6 +11,8 @@
 //     two majorities share a Sentinel, so a master that was replaced returns in a higher epoch.
 //   - Whole group. The group is every Sentinel that the URL lists or that a witness knows, dead or
 //     alive. Those that the URL lacks are asked at the addresses that their peers announce.
+//     No vote is remembered: a new process must be as safe as an old one, and a remembered size would
+//     stop a process for good when the group shrinks.
 //   - One vote. A Sentinel has one vote under all its addresses. At an announced address it must
 //     show the id under which it was announced.
 //   - Reset. A Sentinel that knows fewer Sentinels than its quorum has forgotten some. If only such

@@ -6,9 +6,11 @@
 // then records a claim: for a few round trips it wakes nobody else. A waiter rechecks the
 // queue by joining again, which keeps its place, and wakes the head if the key is free and
 // unclaimed. All this is only a hint, because a woken waiter must still win a quorum.
+// A binding queue would starve its waiters beside other libraries, which ignore it.
 //
 // On a healthy network, the waiters for one name take turns. Under faults nobody starves, but
-// shares may be unequal.
+// shares may be unequal. A new rule must keep turns, or prevent starvation or an idle lock. Evening out
+// shares under a fault is no reason for one.
 //
 // # Rules
 //
@@ -45,9 +47,10 @@
 //     may be unable to store a claim, and would then wake it again and again.
 //  11. sweep: Some releases wake a waiter at every node, because clients can disagree on where the
 //     queue is.
-//  12. bar: A writer that has met readers keeps new ones out, at every node, unless they have a
-//     turn. Otherwise overlapping readers would starve it. A writer of several names does not: a
-//     holder of one of them may be about to read another. Readers need not yield, given the bar.
+//  12. bar: A writer that has met readers keeps new ones out, unless they have a turn. Otherwise
+//     overlapping readers would starve it. It does so at every node, because one would be outvoted.
+//     A writer of several names does not: a holder of one of them may be about to read another.
+//     Readers need not yield, given the bar.
 //  13. admit: A reader that wins after waiting gives a turn to all readers in the queue. One that
 //     finds readers holding the lock retries wherever it stands, because no release will wake it.
 //  14. stray: If the queue's node has a key of no holder, a join cannot tell that the lock is free.
@@ -56,5 +59,6 @@
 //     attempt as the head, or if its deadline is under a second away, and a writer that bars readers
 //     tries instead of rechecking. Two things need no suspicion. A process whose callers keep giving
 //     up without an attempt makes one every five seconds. And a woken waiter that wins some votes, but
-//     not that of the queue's node, keeps its turn for a retry.
+//     not that of the queue's node, keeps its turn for a retry. Beside a stray, a reader's release
+//     wakes only writers, because it cannot see whether other readers remain.
 package waiting

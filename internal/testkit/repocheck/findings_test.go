@@ -2,8 +2,6 @@ package repocheck_test
 
 import (
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,13 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root(t), filepath.FromSlash(path)))
-	require.NoError(t, err)
-	return string(text)
-}
 
 func TestTheReferenceHasARowForEachFindingOfCheck(t *testing.T) {
 	made := make(map[string]bool)

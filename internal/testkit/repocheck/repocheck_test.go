@@ -31,6 +31,14 @@ func root(t *testing.T) string {
 	return dir
 }
 
+// read returns the text of a file below the root.
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root(t), filepath.FromSlash(path)))
+	require.NoError(t, err)
+	return string(text)
+}
+
 // glob returns the paths that match a pattern below the root, whose own path is no pattern.
 func glob(t *testing.T, pattern string) []string {
 	t.Helper()
