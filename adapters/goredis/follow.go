@@ -20,8 +20,8 @@ const followTimeout = time.Second
 // follow returns a function that asks the client which server it reaches. A failover client learns
 // of a new master from its Sentinels at once, while the old master may go on accepting writes.
 func follow(client *redis.Client) pool.MovedFunc {
-	// The copy shares the client's connections, so it only shortens a timeout. A negative one turns deadlines
-	// off, for connections that refuse them, as through SSH. Zero is no timeout.
+	// The copy shares the client's connections, so it only shortens the read timeout. A negative timeout turns
+	// deadlines off, for connections that refuse them, as through SSH. Zero is no timeout.
 	if o := client.Options(); min(o.ReadTimeout, o.WriteTimeout) >= 0 && (o.ReadTimeout == 0 || o.ReadTimeout > followTimeout) {
 		client = client.WithTimeout(followTimeout)
 	}

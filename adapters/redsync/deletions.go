@@ -3,6 +3,7 @@ package redsync
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,11 +17,16 @@ import (
 // This file waits for such deletions.
 
 const (
-	// longestHold covers the time for which a connection holds calls back, and leaves the whole
-	// call below half a second.
+	// longestHold bounds a wait, and leaves the whole call below half a second.
 	longestHold = 450 * time.Millisecond
-	// shortHold is enough for most healthy nodes, which need up to four round trips.
+	// sickHold is how long a connection holds calls back if it cannot verify its server.
+	sickHold = 240 * time.Millisecond
+	// shortHold is enough for a healthy node 25 ms away, which needs up to four round trips.
 	shortHold = 100 * time.Millisecond
+	// nearHold is enough for a healthy node in the same data centre.
+	nearHold = 10 * time.Millisecond
+	// sickFor is for how long a node that has held calls back for sickHold gets no more than nearHold.
+	sickFor = time.Minute
 	// busyFor is shorter than the time after which a connection counts as idle.
 	busyFor = 250 * time.Millisecond
 )
@@ -30,10 +36,12 @@ type deletions struct {
 	locker  *redlock.Locker
 	started time.Time
 
-	calls     atomic.Int32                // of Lock, TryLock and Unlock that have not got their result yet
-	crowded   atomic.Bool                 // calls have overlapped since there were last none
-	busyUntil atomic.Int64                // since started: busyFor after the latest wait
-	heldSince []atomic.Pointer[time.Time] // for each node; nil if it was last seen to send
+	calls     atomic.Int32 // of Lock, TryLock and Unlock that have not got their result yet
+	crowded   atomic.Bool  // calls have overlapped since there were last none
+	busyUntil atomic.Int64 // since started: busyFor after the latest wait
+	unlocked  atomic.Bool  // an Unlock has waited before
+	// heldSince has, for each node, the beginning of a hold that is under way or has been too long.
+	heldSince []atomic.Pointer[time.Time]
 }
 
 func newDeletions(locker *redlock.Locker) *deletions {
@@ -53,63 +61,78 @@ type deletion struct {
 // await returns when the deletions of a call have been sent, or ctx ends.
 func (d *deletions) await(ctx context.Context, of deletion) {
 	if of.cancelled {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), shortHold)
-		defer cancel()
+		ctx = context.WithoutCancel(ctx)
 	} else if len(d.heldSince) == 1 {
 		return // The call has waited for the reply of the only node.
 	}
-	// In a busy program, there are always calls of others to wait for, and no connection is idle.
-	last, now := d.calls.Load() == 0, time.Now()
-	if crowded := d.crowded.Swap(!last); last || now.Sub(d.started) >= time.Duration(d.busyUntil.Load()) {
-		d.awaitNodes(ctx, of, crowded && last)
-		now = time.Now()
+	began := time.Now()
+	busy := began.Sub(d.started) < time.Duration(d.busyUntil.Load())
+	last := d.calls.Load() == 0
+	crowded := d.crowded.Swap(!last)
+	if busy && !last { // There are always calls of others to wait for, and no connection is idle.
+		d.busyUntil.Store(int64(began.Sub(d.started) + busyFor))
+		return
 	}
-	d.busyUntil.Store(int64(now.Sub(d.started) + busyFor))
-}
 
-func (d *deletions) awaitNodes(ctx context.Context, of deletion, lastOfCrowd bool) {
-	began, open := time.Now(), 0
 	for node, stat := range d.locker.Nodes() {
-		open += stat.Waiting + stat.InFlight
-		if stat.Waiting == 0 {
-			d.heldSince[node].Store(nil)
-		} else if of.inherited || stat.Connects > 0 {
-			d.awaitNode(ctx, node, began)
+		if stat.Waiting > 0 && (of.inherited || stat.Connects > 0) {
+			d.awaitNode(ctx, node, began, busy)
 		}
 	}
-	if of.ofTry && lastOfCrowd && open > 0 {
-		time.Sleep(minDelay) // A lone caller writes its calls itself, but a goroutine writes those of a crowd.
+	switch {
+	case !of.ofTry && !d.unlocked.Swap(true):
+		d.awaitReplies(ctx, nearHold) // A cluster refuses the first release, until its side keys have a hash tag.
+	case of.ofTry && last && crowded:
+		d.awaitReplies(ctx, minDelay) // A lone caller writes its calls itself, but a goroutine writes those of a crowd.
 	}
+	d.busyUntil.Store(int64(time.Since(d.started) + busyFor))
+}
+
+// awaitReplies waits for a moment while a node that works has open calls.
+func (d *deletions) awaitReplies(ctx context.Context, limit time.Duration) {
+	open := func(s pool.Stat) bool { return s.State == pool.Up && s.Waiting+s.InFlight > 0 }
+	sleepWhile(ctx, time.Now().Add(limit), func() bool { return slices.ContainsFunc(d.locker.Nodes(), open) })
 }
 
 // awaitNode waits while a node holds its calls back. The node may hang, so only the first caller to
 // notice waits for longer than a healthy node needs.
-func (d *deletions) awaitNode(ctx context.Context, node int, began time.Time) {
+func (d *deletions) awaitNode(ctx context.Context, node int, began time.Time, busy bool) {
 	// A goroutine may be about to write the calls. It yields once itself, to collect a batch.
 	runtime.Gosched()
 	runtime.Gosched()
-	stat, mark := d.locker.Nodes()[node], &d.heldSince[node]
-	if !holdsBack(stat) {
-		mark.Store(nil)
+	holds := func() bool { return holdsBack(d.locker.Nodes()[node]) }
+	if !holds() {
 		return
 	}
-	// After replyTimeout, a node that hung is suspect. So an older mark is of another hold.
-	end := began.Add(shortHold)
-	if since := mark.Load(); since != nil && began.Sub(*since) <= replyTimeout {
+	mark, end := &d.heldSince[node], began.Add(shortHold)
+	switch since := mark.Load(); {
+	case since == nil || began.Sub(*since) > sickFor:
+		if mark.CompareAndSwap(since, &began) {
+			end = began.Add(longestHold)
+		}
+	case busy || began.Sub(*since) < shortHold-nearHold:
 		end = since.Add(shortHold)
-	} else if mark.CompareAndSwap(since, &began) {
-		end = began.Add(longestHold)
+	default: // The node may have recovered.
+		end = began.Add(nearHold)
 	}
-	for holdsBack(stat) {
+	sent := sleepWhile(ctx, end, holds)
+	if time.Since(began) < sickHold && (sent || mark.Load() == &began) { // A caller that has given up has learnt nothing.
+		mark.Store(nil)
+	}
+	if sent {
+		time.Sleep(minDelay) // A call counts as in flight a moment before it is written.
+	}
+}
+
+// sleepWhile waits until waits returns false, and reports whether that was before end and the end of ctx.
+func sleepWhile(ctx context.Context, end time.Time, waits func() bool) bool {
+	for waits() {
 		if ctx.Err() != nil || !time.Now().Before(end) {
-			return
+			return false
 		}
 		time.Sleep(minDelay)
-		stat = d.locker.Nodes()[node]
 	}
-	mark.Store(nil)
-	time.Sleep(minDelay) // A call counts as in flight a moment before it is written.
+	return true
 }
 
 // holdsBack reports whether a node's calls wait for its connection. Behind calls in flight they wait

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/adapters/redsync"
+	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -40,7 +42,7 @@ func (c exitingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func startProgram(t *testing.T, c *redlocktest.Cluster) program {
+func startProgram(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) program {
 	t.Helper()
 	running, exit := context.WithCancel(t.Context())
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -50,7 +52,7 @@ func startProgram(t *testing.T, c *redlocktest.Cluster) program {
 		}
 		return exitingConn{conn, running.Err}, nil
 	}
-	rs := redsync.New(redigoPools(t, c, dial)...)
+	rs := redsync.NewWithOptions(redigoPools(t, c, dial), opts...)
 	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
 	return program{rs, exit}
 }
@@ -70,7 +72,7 @@ func unlock(t *testing.T, m *redsync.Mutex) {
 	assert.NoError(t, err)
 }
 
-func TestAProgramMayExitAsSoonAsUnlockReturns(t *testing.T) {
+func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 	for name, run := range map[string]func(t *testing.T, c *redlocktest.Cluster, p program){
 		"alone": func(t *testing.T, _ *redlocktest.Cluster, p program) { unlock(t, p.holding(t, job)) },
 		"beside another Unlock": func(t *testing.T, _ *redlocktest.Cluster, p program) {
@@ -84,6 +86,32 @@ func TestAProgramMayExitAsSoonAsUnlockReturns(t *testing.T) {
 			cancel()
 			_, err := p.holding(t, job).UnlockContext(ctx)
 			require.ErrorIs(t, err, context.Canceled)
+		},
+		"after a try whose rollback needs a new connection": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			unlock(t, p.holding(t, job))
+			for i := range far {
+				c.Node(i).Set(job, "another's", 500*time.Millisecond)
+				c.Node(i).SetReplyDelay(100 * time.Millisecond)
+			}
+			time.AfterFunc(90*time.Millisecond, c.Node(far).DropConnections)
+			require.Error(t, p.NewMutex(job).TryLock())
+		},
+		"after the node has hung and recovered": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			m := p.holding(t, job)
+			c.Node(far).Hang()
+			unlock(t, m)
+			c.Node(far).Resume()
+			c.Node(far).SetReplyDelay(time.Millisecond)
+			time.Sleep(time.Second)
+			unlock(t, p.holding(t, job))
+		},
+		"with a release that is refused at first": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			c.Node(far).SetReplyDelay(time.Millisecond)
+			m := p.NewMutex(job)
+			require.NoError(t, m.Lock())
+			time.Sleep(100 * time.Millisecond)
+			c.Node(far).FlushScripts()
+			unlock(t, m)
 		},
 		"by the value of another process": func(t *testing.T, c *redlocktest.Cluster, p program) {
 			unlock(t, p.NewMutex(job, redsync.WithValue(startProgram(t, c).holding(t, job).Value())))
@@ -129,7 +157,7 @@ func TestADistantOrHungNodeDelaysOneUnlock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
-				m := startProgram(t, c).holding(t, job)
+				m := startProgram(t, c, redlock.WithNodeTimeout(8*time.Second)).holding(t, job)
 				test.fault(c.Node(far))
 				time.Sleep(time.Millisecond)
 				delays := delaysOf(t, m)
@@ -138,6 +166,26 @@ func TestADistantOrHungNodeDelaysOneUnlock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Under the failover guard, such a node holds every acquisition back.
+func TestANodeThatAcceptsNoNewConnectionsDelaysOneUnlock(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		var full atomic.Bool
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if full.Load() && addr == c.Addrs()[far] {
+				<-ctx.Done()
+			}
+			return c.Dial(ctx, network, addr)
+		}
+		rs := redsync.NewWithOptions(redigoPools(t, c, dial), redlock.WithFailoverGuard(10*time.Second))
+		defer func() { require.NoError(t, rs.Close()) }()
+		m := rs.NewMutex(job, redsync.WithTries(250))
+		require.NoError(t, m.Lock())
+		delaysOf(t, m)
+		full.Store(true)
+		require.LessOrEqual(t, len(delaysOf(t, m)), 1)
+	})
 }
 
 func TestANodeThatWasNeverReachedDelaysNoUnlock(t *testing.T) {
@@ -161,7 +209,7 @@ func TestOfOverlappingUnlocksOnlyOneWaitsLongForAHungNode(t *testing.T) {
 		}
 		wg.Wait()
 		slices.Sort(took)
-		require.LessOrEqual(t, took[1], 100*time.Millisecond)
+		require.LessOrEqual(t, took[1], 110*time.Millisecond)
 		require.Greater(t, took[2], 200*time.Millisecond)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
@@ -55,4 +56,19 @@ func TestNoACLHidesAnEnvoy(t *testing.T) {
 			require.ErrorContains(t, lockTwoNamesUnderTheRestartGuard(t, envoy.start(t, []*servers.Server{server})), "proxy")
 		})
 	}
+}
+
+func TestAProxyThatClaimsNoClusterIsNotAskedForASlotMap(t *testing.T) {
+	t.Parallel()
+	cluster, err := servers.For(t).Cluster(1, 0, login)
+	require.NoError(t, err)
+	proxy := &mock{info: map[string]string{"redis_mode": "standalone", "cluster_enabled": "0"}, unknown: []string{"DBSIZE"}}
+	behind := cluster.Shards[0].Master
+	l := lockerAt(t, "redis://:"+password+"@"+proxy.start(t, []*servers.Server{behind}))
+	_, err = behind.Do("CONFIG", "RESETSTAT")
+	require.NoError(t, err)
+	hold(t, l, "job")
+	stats, err := redis.String(behind.Do("INFO", "commandstats"))
+	require.NoError(t, err)
+	require.NotContains(t, stats, "cmdstat_cluster")
 }

@@ -38,13 +38,13 @@ func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	last := d.membership.Load()
 	wasClustered := last != nil && last.slots != nil
 	var s topology.Server
-	if o.cluster || o.sharded && o.identity.Err == nil || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
+	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
 		o.conn.AdmitSlotMaps(true)
 		if s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
 			return err
 		}
 	}
-	o.cluster = o.cluster || s.Clustered
+	o.cluster = o.cluster && !o.sharded || s.Clustered // Only a slot map shows a cluster behind a proxy.
 	s.Clustered, o.nodeID = o.cluster, s.NodeID
 	o.conn.AdmitSlotMaps(o.cluster)
 	if err := o.admit(ctx, s); err != nil {
