@@ -116,7 +116,8 @@ func (d *deletions) awaitNode(ctx context.Context, node int, began time.Time, bu
 		end = began.Add(nearHold)
 	}
 	sent := sleepWhile(ctx, end, holds)
-	if time.Since(began) < sickHold && (sent || mark.Load() == &began) { // A caller that has given up has learnt nothing.
+	first, recovered := mark.Load() == &began, !busy && d.locker.Nodes()[node].Waiting == 0
+	if time.Since(began) < sickHold && (first || recovered) {
 		mark.Store(nil)
 	}
 	if sent {

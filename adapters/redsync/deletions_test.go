@@ -184,7 +184,9 @@ func TestANodeThatAcceptsNoNewConnectionsDelaysOneUnlock(t *testing.T) {
 		require.NoError(t, m.Lock())
 		delaysOf(t, m)
 		full.Store(true)
-		require.LessOrEqual(t, len(delaysOf(t, m)), 1)
+		// A call that sees its release about to be written waits a millisecond or two for that.
+		long := slices.DeleteFunc(delaysOf(t, m), func(d time.Duration) bool { return d <= 2*time.Millisecond })
+		require.LessOrEqual(t, len(long), 1)
 	})
 }
 

@@ -83,7 +83,8 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 func showsWhichGuardWorks(n *server) bool {
 	grants := n.Failed.Scripts == nil || n.quarantined() || n.refusesGuard() && n.covered()
 	belongs := len(n.duplicates) == 0 && (n.Clustered || !n.isReplica())
-	return showsInfo(n) && !n.opaque() && grants && belongs
+	hidesMembers := n.Clustered && (n.crew.Hidden != nil || n.Failed.Slots != nil) // The failover guard must ask them.
+	return showsInfo(n) && !n.opaque() && grants && belongs && !hidesMembers
 }
 
 // adviseSettings returns all shared settings for a shell and for Go, or nothing if none should change.

@@ -13,7 +13,7 @@ import (
 
 func TestTheReferenceHasARowForEachFindingOfCheck(t *testing.T) {
 	made := make(map[string]bool)
-	assignment := regexp.MustCompile(`\bWhat(?::| =) ([^,\n}]+)`)
+	assignment := regexp.MustCompile(`\bWhat(?::| =) +([^,\n}]+)`)
 	for _, s := range sources(t, "redlock/admin") {
 		for _, match := range assignment.FindAllStringSubmatch(read(t, s.path), -1) {
 			assert.Regexp(t, `^"[a-z-]+"$`, match[1], "%s: give the finding's word as a literal", s.path)
