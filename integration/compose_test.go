@@ -26,8 +26,7 @@ var composeCommands = [][]string{{"docker", "compose"}, {"docker-compose"}}
 // TestTheComposeFileRunsTheQuickStart starts the file that users are told to start, with what they have to start
 // it, and runs examples/quickstart and the README's first steps on it.
 func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
-	image, err := nodes.Image()
-	require.NoError(t, err)
+	image := nodes.Image(t)
 	if image == "" {
 		t.Skip("the nodes of this run are not containers")
 	}

@@ -22,8 +22,7 @@ import (
 
 func TestTheImageOfTheCommandVerifiesCertificatesWithoutRoot(t *testing.T) {
 	t.Parallel()
-	nodeImage, err := nodes.Image()
-	require.NoError(t, err)
+	nodeImage := nodes.Image(t)
 	if nodeImage == "" {
 		t.Skip("the nodes of this run are not containers")
 	}

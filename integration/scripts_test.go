@@ -13,8 +13,7 @@ import (
 // The scripts' tests start a local server themselves, but cannot start a container.
 func TestTheScriptsDoTheSameOnARealServer(t *testing.T) {
 	t.Parallel()
-	kind, err := nodes.Backend()
-	require.NoError(t, err)
+	kind := nodes.Backend(t)
 	if kind != nodes.Container {
 		t.Skip("the nodes are not containers")
 	}

@@ -54,15 +54,11 @@ type deletion struct {
 	// inherited says that another process may have set the keys. They can then be on a node to which
 	// this one has not connected yet.
 	inherited bool
-	// cancelled says that the context had ended before the call, as for a deferred Unlock after a signal.
-	cancelled bool
 }
 
 // await returns when the deletions of a call have been sent, or ctx ends.
 func (d *deletions) await(ctx context.Context, of deletion) {
-	if of.cancelled {
-		ctx = context.WithoutCancel(ctx)
-	} else if len(d.heldSince) == 1 {
+	if len(d.heldSince) == 1 {
 		return // The call has waited for the reply of the only node.
 	}
 	began := time.Now()

@@ -81,12 +81,6 @@ func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			unlock(t, m)
 		},
-		"with a context that has ended": func(t *testing.T, _ *redlocktest.Cluster, p program) {
-			ctx, cancel := context.WithCancel(t.Context())
-			cancel()
-			_, err := p.holding(t, job).UnlockContext(ctx)
-			require.ErrorIs(t, err, context.Canceled)
-		},
 		"after a try whose rollback needs a new connection": func(t *testing.T, c *redlocktest.Cluster, p program) {
 			unlock(t, p.holding(t, job))
 			for i := range far {

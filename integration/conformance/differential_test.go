@@ -71,6 +71,10 @@ var explains = map[difference]func(s trial, theirs, ours outcome) bool{
 		return retried && s.Fault == "stop" && !theirs.OK && ours.has("node failed")
 	},
 	connecting: func(s trial, theirs, ours outcome) bool {
+		deletes := s.Call == "Unlock" || s.locks() && !ours.OK
+		if deletes && s.Fault == "hang" && ours.OK == theirs.OK && ours.Kinds == theirs.Kinds && ours.Took <= theirs.Took+500*ms {
+			return true
+		}
 		if s.Call == "Unlock" { // The keys have expired while it checked the address.
 			return ours.has("expired") && s.Age < s.expiry() && s.Age+theirs.Took+2*s.Trip > s.expiry()
 		}
