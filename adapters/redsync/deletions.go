@@ -19,13 +19,11 @@ import (
 const (
 	// longestHold bounds a wait, and leaves the whole call below half a second.
 	longestHold = 450 * time.Millisecond
-	// sickHold is how long a connection holds calls back if it cannot verify its server.
-	sickHold = 240 * time.Millisecond
 	// shortHold is enough for a healthy node 25 ms away, which needs up to four round trips.
 	shortHold = 100 * time.Millisecond
-	// nearHold is enough for a healthy node in the same data centre.
-	nearHold = 10 * time.Millisecond
-	// sickFor is for how long a node that has held calls back for sickHold gets no more than nearHold.
+	// nearHold is enough for a healthy node in the same region.
+	nearHold = 25 * time.Millisecond
+	// sickFor is for how long a node that has outlasted a wait gets no more than nearHold.
 	sickFor = time.Minute
 	// busyFor is shorter than the time after which a connection counts as idle.
 	busyFor = 250 * time.Millisecond
@@ -40,7 +38,7 @@ type deletions struct {
 	crowded   atomic.Bool  // calls have overlapped since there were last none
 	busyUntil atomic.Int64 // since started: busyFor after the latest wait
 	unlocked  atomic.Bool  // an Unlock has waited before
-	// heldSince has, for each node, the beginning of a hold that is under way or has been too long.
+	// heldSince has, for each node, the beginning of a hold that is under way or has outlasted its wait.
 	heldSince []atomic.Pointer[time.Time]
 }
 
@@ -96,8 +94,8 @@ func (d *deletions) awaitNode(ctx context.Context, node int, began time.Time, bu
 	// A goroutine may be about to write the calls. It yields once itself, to collect a batch.
 	runtime.Gosched()
 	runtime.Gosched()
-	holds := func() bool { return holdsBack(d.locker.Nodes()[node]) }
-	if !holds() {
+	// An open connection of a busy program holds back only what a guard has not verified, and no deletion.
+	if stat := d.locker.Nodes()[node]; !holdsBack(stat) || busy && stat.State == pool.Up {
 		return
 	}
 	mark, end := &d.heldSince[node], began.Add(shortHold)
@@ -111,13 +109,12 @@ func (d *deletions) awaitNode(ctx context.Context, node int, began time.Time, bu
 	default: // The node may have recovered.
 		end = began.Add(nearHold)
 	}
-	sent := sleepWhile(ctx, end, holds)
-	first, recovered := mark.Load() == &began, !busy && d.locker.Nodes()[node].Waiting == 0
-	if time.Since(began) < sickHold && (first || recovered) {
-		mark.Store(nil)
+	if !sleepWhile(ctx, end, func() bool { return holdsBack(d.locker.Nodes()[node]) }) {
+		return
 	}
-	if sent {
-		time.Sleep(minDelay) // A call counts as in flight a moment before it is written.
+	time.Sleep(minDelay) // A call counts as in flight a moment before it is written.
+	if stat := d.locker.Nodes()[node]; stat.State == pool.Up && stat.Waiting == 0 {
+		mark.Store(nil)
 	}
 }
 

@@ -163,7 +163,7 @@ func TestADistantOrHungNodeDelaysOneUnlock(t *testing.T) {
 }
 
 // Under the failover guard, such a node holds every acquisition back.
-func TestANodeThatAcceptsNoNewConnectionsDelaysOneUnlock(t *testing.T) {
+func TestANodeThatAcceptsNoNewConnectionsDelaysNoBusyCaller(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		var full atomic.Bool
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -178,9 +178,7 @@ func TestANodeThatAcceptsNoNewConnectionsDelaysOneUnlock(t *testing.T) {
 		require.NoError(t, m.Lock())
 		delaysOf(t, m)
 		full.Store(true)
-		// A call that sees its release about to be written waits a millisecond or two for that.
-		long := slices.DeleteFunc(delaysOf(t, m), func(d time.Duration) bool { return d <= 2*time.Millisecond })
-		require.LessOrEqual(t, len(long), 1)
+		require.Empty(t, delaysOf(t, m))
 	})
 }
 
@@ -205,21 +203,24 @@ func TestOfOverlappingUnlocksOnlyOneWaitsLongForAHungNode(t *testing.T) {
 		}
 		wg.Wait()
 		slices.Sort(took)
-		require.LessOrEqual(t, took[1], 110*time.Millisecond)
+		require.LessOrEqual(t, took[1], 125*time.Millisecond)
 		require.Greater(t, took[2], 200*time.Millisecond)
 	})
 }
 
-func TestTheContextBoundsTheWaitForAHungNode(t *testing.T) {
+func TestTheContextBoundsTheWaitForAHungNodeAndTheNextCallDoesNotWait(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		m := startProgram(t, c).holding(t, job)
 		c.Node(far).Hang()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		c.Node(far).DropConnections()
+		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
 		defer cancel()
 		took := timed(func() {
 			_, err := m.UnlockContext(ctx)
 			require.NoError(t, err)
 		})
-		require.LessOrEqual(t, took, 11*time.Millisecond)
+		require.InDelta(t, 150*time.Millisecond, took, float64(time.Millisecond))
+		require.NoError(t, m.Lock())
+		require.Empty(t, delaysOf(t, m))
 	})
 }
