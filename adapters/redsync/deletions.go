@@ -56,8 +56,8 @@ type deletion struct {
 
 // await returns when the deletions of a call have been sent, or ctx ends.
 func (d *deletions) await(ctx context.Context, of deletion) {
-	if len(d.heldSince) == 1 {
-		return // The call has waited for the reply of the only node.
+	if len(d.heldSince) == 1 || ctx.Err() != nil {
+		return // The only node has replied, or the caller cannot wait.
 	}
 	began := time.Now()
 	busy := began.Sub(d.started) < time.Duration(d.busyUntil.Load())

@@ -107,6 +107,13 @@ func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 			c.Node(far).FlushScripts()
 			unlock(t, m)
 		},
+		"after a call whose context had ended": func(t *testing.T, _ *redlocktest.Cluster, p program) {
+			m := p.holding(t, job)
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			require.Error(t, p.NewMutex("other").LockContext(ended))
+			unlock(t, m)
+		},
 		"by the value of another process": func(t *testing.T, c *redlocktest.Cluster, p program) {
 			unlock(t, p.NewMutex(job, redsync.WithValue(startProgram(t, c).holding(t, job).Value())))
 		},
