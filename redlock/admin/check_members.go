@@ -17,6 +17,7 @@ type crew struct {
 	survey.Roster
 	node       string
 	guarded    bool
+	hasPeers   bool          // its list has other nodes
 	longestTTL time.Duration // that the guards allow; 0 without a guard
 	members    []Member      // one for each entry
 }
