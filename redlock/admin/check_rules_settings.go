@@ -8,7 +8,6 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/outage"
-	"github.com/redquorum/go-redlock/internal/node/survey"
 )
 
 // These rules hold the clients' settings against each other, and against the time that a failover takes.
@@ -17,35 +16,6 @@ import (
 // inSafeOrder is part of each fix that lengthens a guard. In another order, one client's TTL can exceed
 // another's guard, and a lock can get two holders.
 const inSafeOrder = "take the steps of " + manual + "operations.md#setting-up-nodes"
-
-// A failoverTime says for how long a failover of one list stops locks. It is zero if nothing shows that.
-type failoverTime struct {
-	known    time.Duration // what the witnesses' timeout or the failover delay shows
-	allowed  time.Duration // what advice allows for, which includes a promotion that nothing shows
-	stopsAll bool          // the list has no other nodes, which could grant locks meanwhile
-}
-
-// failoverOf ignores the default failover delay, because a server that has it may never fail over. But
-// Sentinels always count, since they may not have found the replicas yet.
-func failoverOf(servers []*server) failoverTime {
-	f := failoverTime{stopsAll: servers[0].votes == 1}
-	for _, n := range servers {
-		if d, ok := n.crew.delay(); d.wait > 0 && (ok || n.crew.Failover == survey.BySentinels) {
-			f.known = max(f.known, d.failover())
-			f.allowed = max(f.allowed, d.failover())
-		} else if delay := n.config.Node.FailoverDelay; delay > 0 && n.trustsAddress() {
-			f.known = max(f.known, delay)
-			f.allowed = max(f.allowed, delay+outage.SlowPromotion)
-		}
-	}
-	return f
-}
-
-func (f failoverTime) outlastsHolder(ttl time.Duration) bool { return outage.Survived(ttl) < f.known }
-
-func (f failoverTime) outlastsWaiter(tolerance time.Duration) bool {
-	return f.stopsAll && outage.Outwaited(tolerance) < f.known
-}
 
 // shortestGuard returns 0 without a guard.
 func shortestGuard(c *config.Locker) (shortest time.Duration) {

@@ -44,7 +44,7 @@ func currentSettings(c *config.Locker) sharedSettings {
 func advisedSettings(servers []*server, added guard) sharedSettings {
 	c, failover := servers[0].config, failoverOf(servers)
 	s := currentSettings(c)
-	if failover.outlastsHolder(s.ttl) || failover.outlastsWaiter(s.tolerance) {
+	if failover.guessed || failover.outlastsHolder(s.ttl) || failover.outlastsWaiter(s.tolerance) {
 		failover.known = failover.allowed // Values that change together must allow for the same failover.
 	}
 	if failover.outlastsHolder(s.ttl) {
@@ -133,8 +133,7 @@ func (s sharedSettings) spell(origins config.Origins) (all []spelling) {
 	add(s.failoverGuard > 0, failoverGuard.spell(s.failoverGuard))
 	add(s.failoverDelay > 0, spellDuration(settings.FailoverDelay, "WithFailoverDelay", s.failoverDelay))
 	add(true, spellTTL(s.ttl))
-	add(s.tolerance != redlock.DefaultOutageTolerance || origins.OutageTolerance != config.FromDefault,
-		spellDuration(settings.OutageTolerance, "WithOutageTolerance", s.tolerance))
+	add(s.tolerance != redlock.DefaultOutageTolerance || origins.OutageTolerance != config.FromDefault, spellTolerance(s.tolerance))
 	waits := strconv.FormatBool(s.waitForGuard)
 	add(s.waitForGuard || origins.WaitForGuard != config.FromDefault, spelling{settings.WaitForGuard, "WithWaitForGuard", waits, waits})
 	return all
@@ -143,6 +142,10 @@ func (s sharedSettings) spell(origins config.Origins) (all []spelling) {
 func (g guard) spell(length time.Duration) spelling { return spellDuration(g.name, g.option, length) }
 
 func spellTTL(ttl time.Duration) spelling { return spellDuration(settings.TTL, "WithTTL", ttl) }
+
+func spellTolerance(tolerance time.Duration) spelling {
+	return spellDuration(settings.OutageTolerance, "WithOutageTolerance", tolerance)
+}
 
 // spellDuration is exact, so that a value which stays does not contradict that of the clients.
 func spellDuration(name, option string, d time.Duration) spelling {

@@ -48,6 +48,7 @@ func advisedVariables(v Verdict) string {
 }
 
 var (
+	withReplica      = shows("connected_slaves", "1")
 	quickSentinels   = watched(5 * time.Second)
 	defaultSentinels = watched(30 * time.Second)
 )
@@ -67,6 +68,10 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 		{1, unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=2s", ""},
 		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m", "FAILOVER_GUARD=90s FAILOVER_DELAY=20s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m OUTAGE_TOLERANCE=25s", ""},
+		{1, withReplica, "", "FAILOVER_GUARD=30s TTL=30s OUTAGE_TOLERANCE=15s"},
+		{1, withReplica, "TTL=1m", "FAILOVER_GUARD=60s TTL=60s OUTAGE_TOLERANCE=15s"},
+		{1, withReplica, "FAILOVER_GUARD=10s", ""},
+		{3, withReplica, "", "FAILOVER_GUARD=30s TTL=30s"},
 		{1, clustered, "KEY_PREFIX=lock:", "KEY_PREFIX='{lock}:' FAILOVER_GUARD=10s TTL=10s"},
 		{1, defaultSentinels, "", "FAILOVER_GUARD=90s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, defaultSentinels, "FAILOVER_GUARD=1h", "FAILOVER_GUARD=3600s TTL=90s OUTAGE_TOLERANCE=40s"},
@@ -85,6 +90,29 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 			assert.Empty(t, v.AdviceEnv+v.AdviceFlags+v.AdviceRunFlags+v.AdviceGo, "after %s", got)
 			assert.Empty(t, listFindings(servers), "after %s", got)
 		}
+	}
+}
+
+func TestAllAdviceForAMasterWithAReplicaAgrees(t *testing.T) {
+	servers := serversWith(t, 1, "", withReplica)
+	v := judge(servers, nil, false)
+	assert.Regexp(t, `about 8.5s.* TTL of 30s.* tolerance of 15s`, v.Advice)
+	assert.Equal(t, "--failover-guard 30s", v.AdviceFlags)
+	assert.Equal(t, "--ttl 30s", v.AdviceRunFlags)
+	assert.Equal(t, v.AdviceGo, judge(servers, nil, true).AdviceGo, "also where there are no variables")
+	assert.Regexp(t, `about 8.5s.*--ttl.* 30s .*holders .* 11.2s and waiters .* 13s.* pauses .* 34s.*DNS.*setup.md`, assumptions(servers, false))
+	assert.Empty(t, assumptions(servers, true))
+}
+
+func TestANewListIsNotReadyWhileAGuardRefusesTheTTL(t *testing.T) {
+	for given, ready := range map[string]bool{
+		"TTL=30s RESTART_GUARD=30s PREVIOUS_RESTART_GUARD=30s": true,
+		"TTL=30s RESTART_GUARD=10s PREVIOUS_RESTART_GUARD=30s": false,
+		"TTL=30s RESTART_GUARD=30s PREVIOUS_RESTART_GUARD=10s": false,
+		"RESTART_GUARD=10s PREVIOUS_RESTART_GUARD=30s":         true,
+	} {
+		move := judgeMove(serversWith(t, 1, "PREVIOUS_NODES=unused:2 "+given)[0].config, nil)
+		assert.Equal(t, ready, move.Ready, "%s: %s", given, move.Reason)
 	}
 }
 

@@ -19,7 +19,7 @@ func newExample(names []string, opts ...redlock.Option) (*admin.Admin, func()) {
 	if err := cluster.Node(0).Restart(); err != nil {
 		panic(err)
 	}
-	worker, err := redlock.New(cluster.Addrs(), redlock.WithOwner("worker 7"))
+	worker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithOwner("worker 7"))
 	if err != nil {
 		panic(err)
 	}

@@ -514,7 +514,7 @@ func TestThePageShowsTheMembersTheVerdictAndTheAdvice(t *testing.T) {
 
 	found.Verdict.AdviceEnv = "export A=1"
 	b.Examine(found)
-	assert.Equal(t, []string{"guard it", "export A=1", "Option()", "DNS is quick"}, column(tables(t, b.View("", ""))["advice"], 2))
+	assert.Equal(t, []string{"guard it", strings.Join(exporter.AboutVariables(""), "; "), "export A=1", "Option()", "DNS is quick"}, column(tables(t, b.View("", ""))["advice"], 2))
 }
 
 func TestTheHeadlineSaysIfTheSetupCouldNotBeJudged(t *testing.T) {
@@ -564,4 +564,9 @@ func TestANodeThatIsDownDoesNotExcuseOneThatHidesItsSettings(t *testing.T) {
 	for _, findings := range [][]admin.Finding{{reached, previous}, {reached, {What: "info"}, down}} {
 		assert.True(t, exporter.Unjudged(&admin.Report{Findings: findings, Verdict: admin.Verdict{FullMemory: "unknown"}}), findings)
 	}
+}
+
+func TestAnAdvisedToleranceComesWithTheWaitOfJobs(t *testing.T) {
+	assert.Regexp(t, `--long-window --wait 15s `, exporter.AboutVariables("export REDLOCK_TTL=30s\nexport REDLOCK_OUTAGE_TOLERANCE=15s\n"))
+	assert.NotRegexp(t, `--wait`, exporter.AboutVariables("export REDLOCK_TTL=30s\nexport REDLOCK_OUTAGE_TOLERANCE=0s\n"))
 }

@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/internal/decide/outage"
+	"github.com/redquorum/go-redlock/internal/node/survey"
+)
+
+// A failoverTime says for how long a failover of one list stops locks. Its times are zero if nothing
+// suggests a failover.
+type failoverTime struct {
+	known    time.Duration // what the witnesses' timeout or the failover delay shows; findings rest on it
+	allowed  time.Duration // what advice allows for, which includes a promotion that nothing shows
+	assumed  time.Duration // what the verdict takes on trust
+	guessed  bool          // a server has a replica, and neither witnesses nor a guard suggest a time
+	stopsAll bool          // the list has no other nodes, which could grant locks meanwhile
+}
+
+// failoverOf ignores the default failover delay, because a server that has it may never fail over. But
+// Sentinels always count, since they may not have found the replicas yet.
+func failoverOf(servers []*server) failoverTime {
+	f := failoverTime{stopsAll: servers[0].votes == 1}
+	for _, n := range servers {
+		guard, delay := n.config.Node.FailoverGuard, n.config.Node.FailoverDelay
+		switch d, ok := n.crew.delay(); {
+		case d.wait > 0 && (ok || n.crew.Failover == survey.BySentinels):
+			f.known = max(f.known, d.failover())
+			f.allowed = max(f.allowed, d.failover())
+			f.assumed = max(f.assumed, d.failover())
+		case n.guarded() && (n.replicated() || delay > 0):
+			// The guard says what the user has allowed for. But a failover includes the delay, and a
+			// very long guard is rather meant for a minimum hold.
+			slowest := n.failoverDelay() + outage.SlowPromotion
+			f.assumed = max(f.assumed, n.failoverDelay(), min(outage.Survived(guard), slowest))
+			if delay > 0 && n.trustsAddress() {
+				f.known = max(f.known, delay)
+				f.allowed = max(f.allowed, slowest)
+			}
+		case guard == 0 && n.replicated() && n.fitting == failoverGuard:
+			// The guess is that Sentinels like the manual's promote the replica, and that the address follows.
+			f.allowed = max(f.allowed, outage.OfSentinels(outage.SteadySetting)+n.failoverDelay())
+			f.guessed = true
+		}
+	}
+	return f
+}
+
+func (f failoverTime) outlastsHolder(ttl time.Duration) bool { return outage.Survived(ttl) < f.known }
+
+func (f failoverTime) outlastsWaiter(tolerance time.Duration) bool {
+	return f.stopsAll && outage.Outwaited(tolerance) < f.known
+}
+
+// trustsAddress reports whether the failover guard has no witnesses that name the master. That matters
+// without a visible replica too, because a service may hide one.
+func (n *server) trustsAddress() bool {
+	return showsInfo(n) && n.guarded() && n.crew.Failover == survey.Unseen
+}
+
+func (n *server) failoverDelay() time.Duration {
+	return cmp.Or(n.config.Node.FailoverDelay, connpolicy.DefaultDelay)
+}
