@@ -50,16 +50,22 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	for name, pem := range authority.Files {
 		require.NoError(t, os.WriteFile(filepath.Join(r.dir, name), pem, 0o600))
 	}
-	server, err := r.lab.ServerBy(func(port int, dir string) string {
-		// A hosted server has TLS and a password, and evicts keys until the recipe turns that off.
-		return fmt.Sprintf("bind 127.0.0.1\nport 0\ntls-port %d\ndir %q\ntls-cert-file %q\ntls-key-file %q\ntls-auth-clients no\n"+
-			"requirepass PASSWORD\nmaxmemory 100mb\nmaxmemory-policy volatile-lru\n%s",
-			port, dir, filepath.Join(r.dir, certs.CertFile), filepath.Join(r.dir, certs.KeyFile), r.blocks["conf"][0])
-	}, redis.DialUseTLS(true), redis.DialTLSConfig(authority.Client), redis.DialPassword("PASSWORD"))
-	require.NoError(t, err)
+	// A hosted server has TLS and a password, and evicts keys until the recipe turns that off.
+	hosted := func(role string) *servers.Server {
+		s, startErr := r.lab.ServerBy(func(port int, dir string) string {
+			return fmt.Sprintf("bind 127.0.0.1\nport 0\ntls-port %d\ndir %q\ntls-cert-file %q\ntls-key-file %q\ntls-ca-cert-file %q\n"+
+				"tls-auth-clients no\ntls-replication yes\nrequirepass PASSWORD\nmasterauth PASSWORD\nmaxmemory 100mb\nmaxmemory-policy volatile-lru\n%s",
+				port, dir, filepath.Join(r.dir, certs.CertFile), filepath.Join(r.dir, certs.KeyFile), filepath.Join(r.dir, certs.CAFile), r.blocks["conf"][0]+role)
+		}, redis.DialUseTLS(true), redis.DialTLSConfig(authority.Client), redis.DialPassword("PASSWORD"))
+		require.NoError(t, startErr)
+		return s
+	}
+	server := hosted("")
+	replica := hosted("replicaof " + strings.Replace(server.Addr(), ":", " ", 1))
 	r.local = strings.NewReplacer("redis.example.com:6379", server.Addr())
 
-	r.follow(verdict{NodeLoss: "no", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
+	require.NoError(t, replica.Kill()) // The sample shows a server without replicas.
 	sample := r.local.Replace(readRecipe(t, "Verifying a setup").blocks[""][0])
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		printed, err := r.shell("redlock check")
@@ -69,7 +75,7 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 
 	byDNS := readRecipe(t, "A failover by DNS")
 	byDNS.dir, byDNS.local = r.dir, r.local
-	byDNS.requireAdvice("unset REDLOCK_OUTAGE_TOLERANCE; " + strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
+	byDNS.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {

@@ -81,7 +81,7 @@ func Example_workerPool() {
 
 	var workers sync.WaitGroup
 	for range 2 { // processes, with one Locker each
-		locker, err := redlock.New(nodes)
+		locker, err := redlock.New(nodes, redlock.WithRestartGuard(10*time.Second))
 		if err != nil {
 			fmt.Println(err)
 			return

@@ -46,7 +46,8 @@ func jobRecipes(t *testing.T) []jobRecipe {
 	}
 	return []jobRecipe{
 		{"three independent servers", 3, under("Three independent servers")},
-		{"one Redis", 1, under("One Redis")},
+		{"one Redis with a replica", 1, under("One Redis")},
+		{"one Redis without a replica", 1, []string{"FAILOVER_GUARD=10s", "TTL=10s"}},
 		{"one Redis that fails over by DNS", 1, under("A failover by DNS")},
 		{"Sentinels", 1, under("Sentinels")},
 		{"Sentinels with the default `down-after-milliseconds`", 1, advised(outage.OfSentinels(30 * time.Second))},

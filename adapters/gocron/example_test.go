@@ -19,7 +19,7 @@ func Example() {
 		panic(err)
 	}
 	defer nodes.Close()
-	locker, err := redlock.New(nodes.Addrs())
+	locker, err := redlock.New(nodes.Addrs(), redlock.WithRestartGuard(10*time.Second))
 	if err != nil {
 		panic(err)
 	}
@@ -58,7 +58,7 @@ func ExampleElector() {
 		panic(err)
 	}
 	defer nodes.Close()
-	locker, err := redlock.New(nodes.Addrs())
+	locker, err := redlock.New(nodes.Addrs(), redlock.WithRestartGuard(10*time.Second))
 	if err != nil {
 		panic(err)
 	}

@@ -1,8 +1,9 @@
 // Package goredis makes a [redlock.Locker] from the go-redis v9 clients that a program already has.
 //
-//	locker, err := goredis.New([]*redis.Client{a, b, c})
+//	locker, err := goredis.New([]*redis.Client{a, b, c}, redlock.WithRestartGuard(10*time.Second))
 //
-// The name of a lock is its key. If the servers have other data, use [redlock.WithKeyPrefix].
+// For a single client, use [redlock.WithFailoverGuard] instead. The name of a lock is its key. If the
+// servers have other data, give new locks [redlock.WithKeyPrefix]; existing ones must keep their keys.
 //
 // The Locker connects as the clients do: same address, dialer, TLS, credentials and database.
 // Set these on the clients, because New refuses the options of [redlock.New] for them. Each client needs an Addr of

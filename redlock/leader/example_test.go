@@ -33,7 +33,7 @@ func Example_whoLeads() {
 		panic(err)
 	}
 
-	locker, err := redlock.New(cluster.Addrs(), redlock.WithOwner("replica 1"))
+	locker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithOwner("replica 1"))
 	if err != nil {
 		panic(err)
 	}
@@ -63,7 +63,7 @@ func ExampleRun() {
 
 	var replicas sync.WaitGroup
 	start := func(name string) (leads chan struct{}, stop context.CancelFunc) {
-		locker, err := redlock.New(cluster.Addrs(), redlock.WithOwner(name), redlock.WithLogger(slog.Default()))
+		locker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithOwner(name), redlock.WithLogger(slog.Default()))
 		if err != nil {
 			panic(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -18,7 +19,7 @@ func ExampleDo() {
 		panic(err)
 	}
 	defer cluster.Close()
-	locker, err := redlock.New(cluster.Addrs())
+	locker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second))
 	if err != nil {
 		panic(err)
 	}
@@ -51,7 +52,7 @@ func ExampleTryAcquire() {
 		panic(err)
 	}
 	defer cluster.Close()
-	locker, err := redlock.New(cluster.Addrs())
+	locker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second))
 	if err != nil {
 		panic(err)
 	}
