@@ -1,0 +1,187 @@
+// Package guardmodel_test explores steps 8 to 12 of docs/safety.md, in every order and at all times.
+//
+// One node's address leads to several masters in turn. The node must never have promised a lock to a
+// holder and a rival at once, which is all that a quorum needs of it. The rival gets one grant and never
+// renews, since the two can swap roles. Of the library, only the functions for its times run here.
+package guardmodel_test
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/clock"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// A model has the clients' settings, and says what may happen.
+type model struct {
+	ttl, guard, delay time.Duration
+	failovers         int
+	may               hazards
+}
+
+type hazards uint
+
+const (
+	quickFailovers  hazards = 1 << iota // A failover comes during the pause of the one before.
+	staleServer                         // The new master has not copied the last one: it is an earlier master that was demoted, or a replica of one.
+	undemotedMaster                     // An earlier master returns with its replication id, and no term shows that (against step 10).
+	wrongClock                          // The new master's clock is behind or ahead, by any amount.
+	otherNodes                          // Other nodes keep the holder's lock valid.
+	stalls                              // A former master executes a command of the holder late, so that its key has any age.
+	lateGrants                          // The rival counts a grant after its proof has ended (against step 9).
+	slowAddress                         // The address takes twice the failover delay (against step 8).
+)
+
+func (m model) has(h hazards) bool { return m.may&h != 0 }
+
+// All times are those of the servers. At worst, every other clock is as slow as assumption A1 allows.
+func onSlowClock(d time.Duration) time.Duration { return d * 100 / 84 }
+
+func (m model) pause() time.Duration { return connpolicy.Pause(m.guard, m.delay) }
+
+func (m model) keyLasts() time.Duration {
+	return m.ttl + connpolicy.Linger(m.delay, redlock.DefaultNodeTimeout)
+}
+
+func (m model) validity() time.Duration {
+	return onSlowClock(m.ttl - clock.Drift(m.ttl, redlock.DefaultDriftFactor))
+}
+
+// overlap is for how long clients can use a master after one has reached the next (step 8).
+func (m model) overlap() time.Duration {
+	if m.has(slowAddress) {
+		return onSlowClock(2*m.delay + connpolicy.ProofLasts)
+	}
+	return onSlowClock(m.delay + connpolicy.ProofLasts)
+}
+
+const maxMasters = 5
+
+// An instant names the last time at which something has happened.
+type instant int
+
+const (
+	now           instant = iota
+	holderPromise         // The node has granted or renewed the holder's lock.
+	rivalPromise
+	instants = rivalPromise + 1 + 2*maxMasters
+)
+
+// Masters count from 1. A master is reached when the first client connects to it, which begins its pause.
+func reached(master int) instant { return rivalPromise + instant(master) }
+func keySet(master int) instant  { return reached(master) + maxMasters }
+
+// A state is what has happened, and when it may have. Asking about a time narrows the zone to the
+// timings in which the answer is yes, so each step works on a copy.
+type state struct {
+	facts
+	zone
+	way string
+}
+
+type facts struct {
+	newest       int // master
+	rivalsMaster int // The search tries each.
+	rivalHolds   bool
+	pauses       [maxMasters + 1]bool
+}
+
+func (m model) usable(s *state, master int) bool {
+	return master == s.newest || s.within(m.overlap(), reached(master+1))
+}
+
+// grants is steps 10 and 11.
+func (m model) grants(s *state, master int) bool {
+	taken := s.rivalHolds && master == s.rivalsMaster
+	return !taken && (!s.pauses[master] || s.after(m.pause(), reached(master)))
+}
+
+// renews is step 12: no pause stops a renewal, but a key that only lingers is not renewed.
+func (m model) renews(s *state, master int) bool { return s.within(m.ttl, keySet(master)) }
+
+func (m model) promised(s *state) bool { return s.within(m.validity(), holderPromise) }
+
+// steps calls next with each state that can follow from a step on one master.
+func (m model) steps(from *state, master int, next func(step string, s state)) {
+	if s := *from; m.usable(&s, master) && m.renews(&s, master) && (m.has(otherNodes) || m.promised(&s)) {
+		s.stamp(keySet(master), holderPromise)
+		next("master %d renews the holder's lock", s)
+	}
+	if s := *from; m.usable(&s, master) && m.grants(&s, master) { // a refill, or a new acquisition
+		s.stamp(keySet(master), holderPromise)
+		next("master %d grants the lock to the holder", s)
+	}
+	if s := *from; master == s.rivalsMaster && (m.has(lateGrants) || m.usable(&s, master)) &&
+		m.grants(&s, master) && s.after(m.keyLasts(), keySet(master)) {
+		s.rivalHolds = true
+		s.stamp(rivalPromise)
+		next("master %d grants the lock to the rival", s)
+	}
+	if s := *from; (master == s.newest || m.has(staleServer)) && m.failOver(&s, master) {
+		next("the next master takes over, with the data of master %d", s)
+	}
+	if s := *from; master < s.newest && m.has(undemotedMaster) && m.failOver(&s, master) {
+		s.pauses[s.newest] = false
+		next("master %d returns as the next master, without a pause", s)
+	}
+}
+
+// failOver adds a master that has the holder's key from source, with any lag. A very old key is a
+// missing one, as after a restart. On a wrong clock, the key seems to have any age.
+func (m model) failOver(s *state, source int) bool {
+	if s.newest > m.failovers || !m.has(quickFailovers) && !s.after(m.pause(), reached(s.newest)) {
+		return false
+	}
+	anyAge := m.has(wrongClock) || m.has(stalls) && source < s.newest
+	s.newest++
+	s.pauses[s.newest] = true
+	s.stamp(reached(s.newest))
+	return anyAge || s.limit(keySet(s.newest), keySet(source), 0)
+}
+
+// horizons repeats the times that the rules above ask about.
+func (m model) horizons(s *state) (h [instants]horizon) {
+	h[holderPromise] = horizon{m.validity(), never}
+	h[rivalPromise] = horizon{m.validity(), never}
+	for master := 1; master <= maxMasters; master++ {
+		h[reached(master)] = horizon{m.overlap(), m.pause()}
+		h[keySet(master)] = horizon{m.ttl, never}
+	}
+	h[keySet(s.rivalsMaster)].after = m.keyLasts()
+	return h
+}
+
+// search returns the shortest way to two promises, or "" if there is none.
+func (m model) search() (way string) {
+	var queue []*state
+	seen := make(map[facts][]*zone)
+	visit := func(step string, master int, s state) {
+		s.wait(m.horizons(&s))
+		if !slices.ContainsFunc(seen[s.facts], s.isPartOf) {
+			seen[s.facts] = append(seen[s.facts], &s.zone)
+			s.way += "\n" + fmt.Sprintf(step, master)
+			queue = append(queue, &s)
+		}
+	}
+	for master := 1; master <= m.failovers+1; master++ {
+		s := state{facts: facts{newest: 1, rivalsMaster: master}, zone: anyTimes()}
+		s.stamp(keySet(1), holderPromise)
+		visit("master %d grants the lock to the holder", 1, s)
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		from := *queue[0]
+		if from.rivalHolds && !from.within(m.validity(), rivalPromise) {
+			continue
+		}
+		if s := from; s.rivalHolds && m.promised(&s) {
+			return s.way
+		}
+		for master := 1; master <= from.newest; master++ {
+			m.steps(&from, master, func(step string, s state) { visit(step, master, s) })
+		}
+	}
+	return ""
+}

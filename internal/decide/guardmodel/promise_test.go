@@ -1,0 +1,59 @@
+package guardmodel_test
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+)
+
+var everything = flag.Bool("everything", false, "explore four failovers, and more TTLs")
+
+// margins has, for each failover delay, by how much the manual lets a guard exceed the TTL.
+var margins = map[time.Duration]time.Duration{connpolicy.DefaultDelay: 4 * time.Second, 20 * time.Second: 24 * time.Second}
+
+func TestTheGuardKeepsOneHolderWithinItsConditions(t *testing.T) {
+	failoversByTTL := map[time.Duration]int{30 * time.Second: 3}
+	if *everything {
+		failoversByTTL = map[time.Duration]int{10 * time.Second: 3, 30 * time.Second: maxMasters - 1, 90 * time.Second: 3}
+	}
+	for delay, margin := range margins {
+		for ttl, failovers := range failoversByTTL {
+			for name, m := range map[string]model{
+				"one node, a pause between failovers": {ttl, ttl, delay, failovers, staleServer | wrongClock | stalls},
+				"one node, a longer guard":            {ttl, ttl + margin, delay, failovers, quickFailovers | staleServer | wrongClock | stalls},
+				"any nodes, no stale server":          {ttl, ttl, delay, failovers, otherNodes | quickFailovers | stalls},
+			} {
+				t.Run(fmt.Sprintf("%s, TTL %v, delay %v", name, ttl, delay), func(t *testing.T) { assert.Empty(t, m.search()) })
+			}
+		}
+	}
+}
+
+// With -v, this prints the shortest way to two holders for each broken condition.
+func TestEachConditionOfTheGuardIsNeeded(t *testing.T) {
+	const ttl = 30 * time.Second
+	for delay, margin := range margins {
+		for name, m := range map[string]model{
+			"a guard below the TTL":                     {ttl, ttl - margin, delay, 1, 0},
+			"a slow address":                            {ttl, ttl + margin, delay, 1, slowAddress},
+			"late grants":                               {ttl, ttl + margin, delay, 1, lateGrants},
+			"back to a master that was not demoted":     {ttl, ttl + margin, delay, 2, undemotedMaster},
+			"quickly on to a stale server":              {ttl, ttl, delay, 2, quickFailovers | staleServer},
+			"quickly on to a clock that is behind":      {ttl, ttl, delay, 2, quickFailovers | wrongClock},
+			"a margin of only the delay and a second":   {ttl, ttl + delay + time.Second, delay, 2, quickFailovers | staleServer},
+			"several nodes, a clock that is behind":     {ttl, ttl + margin, delay, 1, otherNodes | wrongClock},
+			"several nodes, a stall and a stale server": {ttl, ttl + margin, delay, 2, otherNodes | stalls | staleServer},
+		} {
+			t.Run(fmt.Sprintf("%s, delay %v", name, delay), func(t *testing.T) {
+				way := m.search()
+				assert.NotEmpty(t, way)
+				t.Log(way)
+			})
+		}
+	}
+}
