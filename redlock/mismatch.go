@@ -1,0 +1,53 @@
+package redlock
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/token"
+)
+
+// A refusal describes the lock's holder. This file reports holders whose settings do not fit this Locker's.
+
+// compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
+func (k *Lock) compareLists(holder scripts.Acquired) {
+	l, mark := k.locker, token.MarkIn(holder.Mark)
+	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
+		return
+	}
+	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark), Owner: ownerOf(holder)}
+	l.logMismatch.Do(func() {
+		l.log.Error("a holder has another number of nodes, so a lock can have two holders; give all clients the same list",
+			"names", e.Names, "owner", e.Owner, "theirs", e.Theirs, "ours", e.Ours)
+	})
+	l.notify(k.caller, e)
+}
+
+// compareGuard reports a holder whose key outlasts this Locker's guard. During a move the lists may
+// have different guards and delays, so movers neither report nor are reported.
+func (k *Lock) compareGuard(holder scripts.Acquired) {
+	l := k.locker
+	guard := cmp.Or(l.config.Node.FailoverGuard, l.config.Node.RestartGuard)
+	moving := l.config.Previous != nil || token.MarkIn(holder.Mark) == lease.Mover
+	if guard == 0 || moving || holder.Wait == scripts.Forever || holder.Wait <= k.longestKey(guard) {
+		return
+	}
+	l.logShortGuard.Do(func() {
+		l.log.Error("a holder's key outlasts this client's guard, so a lock may get two holders after a restart or failover; "+
+			"give all clients the same guard and failover delay, and all callers of a job the same window",
+			"names", k.names, "owner", ownerOf(holder), "left", holder.Wait, "guard", guard)
+	})
+}
+
+// longestKey returns how long the key of a holder can last whose TTL the guard covers. Keys may linger
+// even if this Locker has only the restart guard, because clients get the failover guard one at a time.
+func (k *Lock) longestKey(guard time.Duration) time.Duration {
+	const slowTimeout = 3 * time.Second // Clients may have different node timeouts.
+	own := &k.locker.config.Node
+	linger := connpolicy.Linger(own.FailoverDelay, max(own.Timeout, slowTimeout))
+	floor := &k.lease.Floor // Its lengths never change, so they need no mutex.
+	return max(guard+floor.Margin, floor.Keys) + linger
+}
