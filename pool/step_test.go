@@ -48,6 +48,11 @@ func TestAConnectionWithUnreadRepliesGetsNoCall(t *testing.T) {
 					"Redis":        {},
 					"a strict ACL": refusing("-NOPERM this user has no permissions to run the '%s' command\r\n"),
 					"Envoy":        refusing("-unsupported command '%s'\r\n"),
+					"an older Envoy": {
+						load: func(int, string) string { return "-unsupported command 'script'\r\n" },
+						size: "-invalid request\r\n",
+						info: func(int) string { return "-invalid request\r\n" },
+					},
 				} {
 					r := f.rig(t, withDialer(leaving(serve(t, f), 1, strings.Repeat(unread, count))))
 					result := r.call(t, acquire("key", "token"))

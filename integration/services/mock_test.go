@@ -30,6 +30,7 @@ type mock struct {
 	noUsers      bool              // AUTH takes a password only
 	outlives     bool              // a client's connection survives a restart of the servers
 	joinsPages   bool              // SCAN goes to all servers, and their replies are concatenated
+	countsFirst  bool              // it refuses commands as makeRequest does in an older Envoy's command_splitter_impl.cc
 }
 
 func (m *mock) start(t *testing.T, behind []*servers.Server) string {
@@ -112,6 +113,10 @@ func (p *peer) answer(command string, args []string) any {
 		return p.login(args)
 	case !p.loggedIn:
 		return redis.Error("NOAUTH Authentication required.")
+	case p.countsFirst && len(args) == 0 && command != "PING":
+		return redis.Error("invalid request")
+	case p.countsFirst && slices.Contains(p.unknown, command):
+		return redis.Error("unsupported command '" + command + "'")
 	case slices.Contains(p.unknown, command):
 		return redis.Error("ERR unknown command '" + command + "'")
 	}

@@ -56,19 +56,19 @@ var kinds = []*kind{
 	},
 	{
 		name: "twemproxy", shards: 2, proxy: twemproxy, polls: true,
-		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO", "failover guard": "INFO|proxy"},
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO.*directly", "failover guard": "proxy.*directly"},
 	},
 	{
 		name: "Envoy", shards: 2, polls: true,
 		mock:    &mock{outlives: true, joinsPages: true, info: envoyInfo, unknown: []string{"SUBSCRIBE", "PUBSUB", "CLIENT", "COMMAND", "DBSIZE", "LASTSAVE"}},
-		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "SCAN", "restart guard": "proxy", "failover guard": "proxy"},
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "SCAN", "restart guard": "proxy.*directly", "failover guard": "proxy.*directly"},
 	},
 	{
 		name: "Older Envoy", shards: 2, polls: true,
-		mock: &mock{outlives: true, unknown: []string{
+		mock: &mock{outlives: true, countsFirst: true, unknown: []string{
 			"SCRIPT", "INFO", "CONFIG", "CLUSTER", "SUBSCRIBE", "PUBSUB", "SCAN", "HELLO", "CLIENT", "COMMAND", "DBSIZE", "ROLE", "RANDOMKEY", "LASTSAVE",
 		}},
-		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO", "failover guard": "INFO|proxy"},
+		refuses: reasons{"AcquireAll": "proxy", "tagged AcquireAll": "proxy", "List": "proxy|SCAN", "restart guard": "INFO.*directly", "failover guard": "proxy.*directly"},
 	},
 	{name: "ElastiCache, cluster mode off", evicts: true, mock: &mock{unknown: []string{"CONFIG"}}},
 	{

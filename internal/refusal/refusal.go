@@ -80,6 +80,7 @@ var kinds = map[string]Kind{
 	"unknown ":            UnknownCommand, // twemproxy says just "unknown" when its server fails
 	"Unknown subcommand":  UnknownCommand, // Redis 6
 	"unsupported command": UnknownCommand, // Envoy
+	"invalid request":     UnknownCommand, // an older Envoy, for any command without arguments
 
 	"NOSCRIPT":                    NoScript,
 	"WRONGTYPE":                   WrongType,

@@ -36,7 +36,7 @@ var replies = map[refusal.Kind][]string{
 		"ERR ACL failure in script: User app has no permissions to run the 'time' command",
 	},
 	refusal.Misconfigured:  {"ERR DB index is out of range", "ERR No such master with that name", "ERR Could not find scripting engine 'lua'"},
-	refusal.UnknownCommand: {"ERR unknown command 'INFO'", "ERR unknown subcommand 'LOAD'.", "unsupported command 'DBSIZE'"},
+	refusal.UnknownCommand: {"ERR unknown command 'INFO'", "ERR unknown subcommand 'LOAD'.", "unsupported command 'SCRIPT'", "invalid request"},
 	refusal.Moved:          {"MOVED 1 127.0.0.1:7000"},
 	refusal.Ask:            {"ASK 1 127.0.0.1:7000"},
 	refusal.TryAgain:       {"TRYAGAIN Multiple keys request during rehashing of slot"},

@@ -13,7 +13,10 @@ var ErrRestarted = errors.New("restart guard: the node may have forgotten locks,
 var ErrNoGuard = errors.New("the failover guard cannot work")
 
 // ErrSharded is in the client's own refusal of either guard behind a sharding proxy.
-var ErrSharded = errors.New("a proxy that spreads keys over several servers")
+var ErrSharded = errors.New("a proxy that spreads keys over several servers; " + BypassProxy)
+
+// BypassProxy is the remedy for [ErrSharded].
+const BypassProxy = "connect to Redis directly, or through plain TCP forwarding"
 
 // RestartedError is the refusal that the restart guard gives in place of a server.
 type RestartedError struct {
