@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -117,7 +118,9 @@ func (s subject) compareRate(ctx context.Context, first pool.Reply) {
 		return
 	}
 	if second := survey.ReadClock(again[0]); s.Clock.Offset != 0 && second.Offset != 0 {
-		moved := (second.Offset - s.Clock.Offset).Abs() - s.Clock.Margin - second.Margin
-		s.RateOff = float64(max(0, moved)) / float64(again[0].Received-first.Sent)
+		// Each doubt counts in the clock's favour, so slow replies can hide a difference but never cause one.
+		gained := second.Offset - s.Clock.Offset
+		certain := max(0, gained.Abs()-s.Clock.Margin-second.Margin)
+		s.RateOff = math.Copysign(float64(certain), float64(gained)) / float64(again[0].Received-first.Sent)
 	}
 }
