@@ -37,7 +37,7 @@ func (k *Lock) compareGuard(holder scripts.Acquired) {
 	}
 	l.logShortGuard.Do(func() {
 		l.log.Error("a holder's key outlasts this client's guard, so a lock may get two holders after a restart or failover; "+
-			"give all clients the same guard and failover delay, and all callers of a job the same window",
+			"give all clients the same guard and failover delay, and all callers of a job the same window and wait",
 			"names", k.names, "owner", ownerOf(holder), "left", holder.Wait, "guard", guard)
 	})
 }
@@ -48,6 +48,8 @@ func (k *Lock) longestKey(guard time.Duration) time.Duration {
 	const slowTimeout = 3 * time.Second // Clients may have different node timeouts.
 	own := &k.locker.config.Node
 	linger := connpolicy.Linger(own.FailoverDelay, max(own.Timeout, slowTimeout))
-	floor := &k.lease.Floor // Its lengths never change, so they need no mutex.
-	return max(guard+floor.Margin, floor.Keys) + linger
+	if k.config.Once { // The key also lasts for the runner's wait. No advised wait is longer than the guard.
+		return max(guard, k.config.Window) + max(guard, k.config.MaxWait) + linger
+	}
+	return guard + linger
 }

@@ -55,7 +55,8 @@ func TestAHolderThatOutlastsTheGuardIsReportedOnce(t *testing.T) {
 					if test.window == 0 {
 						return l.Do(t.Context(), job, fn, redlock.WithMaxWait(time.Second)) == nil
 					}
-					ran, err := l.DoOnce(t.Context(), job, test.window, fn, redlock.WithLongWindow(true), redlock.WithMaxWait(15*time.Second))
+					wait := map[*redlock.Locker]time.Duration{holder: 10 * time.Second, rival: 5 * time.Second}[l] // as during a deployment
+					ran, err := l.DoOnce(t.Context(), job, test.window, fn, redlock.WithLongWindow(true), redlock.WithMaxWait(wait))
 					require.NoError(t, err)
 					return ran
 				}
