@@ -99,9 +99,11 @@ func TestAllAdviceForAMasterWithAReplicaAgrees(t *testing.T) {
 	assert.Regexp(t, `about 8.5s.* TTL of 30s.* tolerance of 15s`, v.Advice)
 	assert.Equal(t, "--failover-guard 30s", v.AdviceFlags)
 	assert.Equal(t, "--ttl 30s", v.AdviceRunFlags)
-	assert.Equal(t, v.AdviceGo, judge(servers, nil, true).AdviceGo, "also where there are no variables")
-	assert.Regexp(t, `about 8.5s.*--ttl.* 30s .*holders .* 11.2s and waiters .* 13s.* pauses .* 34s.*DNS.*setup.md`, assumptions(servers, false))
-	assert.Empty(t, assumptions(servers, true))
+	assert.Equal(t, v.AdviceGo, failoverGuard.advice(servers).code, "also where there are no variables")
+	assert.Regexp(t, `about 8.5s.*--ttl.* 30s .*holders .* 11.2s and waiters .* 13s.* pauses for 34s.*DNS.*setup.md`, assumptions(servers, false))
+
+	servers[0].moving = true
+	assert.Empty(t, judge(servers, nil, true).AdviceRunFlags, "a move keeps its TTL")
 }
 
 func TestANewListIsNotReadyWhileAGuardRefusesTheTTL(t *testing.T) {

@@ -8,17 +8,16 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// AboutVariables returns the lines that check and the status page show above the advised variables,
+// AboutVariables returns the notes that check and the status page show above the advised variables,
 // which are lines for a shell.
 func AboutVariables(variables string) []string {
-	lines := []string{
-		"beside REDLOCK_NODES, give these variables to every job, and to every program that calls NewFromEnv",
+	notes := []string{
 		`in an environment file, leave out "export" and any quotes, or the service may lock without its key prefix and guard`,
 	}
 	_, rest, _ := strings.Cut(variables, "export "+settings.Variable(settings.OutageTolerance)+"=")
 	value, _, _ := strings.Cut(rest, "\n")
 	if tolerance, err := time.ParseDuration(value); err == nil && tolerance > redlock.DefaultOutageTolerance {
-		lines = append(lines, "scheduled jobs ignore the tolerance, so add --long-window --wait "+value+" to --once, or WithLongWindow and WithMaxWait to DoOnce")
+		notes = append(notes, "scheduled jobs ignore the tolerance, so add --long-window --wait "+value+" to --once, or WithLongWindow and WithMaxWait to DoOnce")
 	}
-	return lines
+	return notes
 }
