@@ -144,7 +144,7 @@ func (f *fleet) join(variables, program, name string) *worker {
 	require.NoError(f.t, err)
 	require.NoError(f.t, cmd.Start())
 	f.t.Cleanup(func() { _ = cmd.Wait() }) // After a failure, the test's context has killed it.
-	w := &worker{f.t, cmd, in, bufio.NewScanner(out)}
+	w := &worker{f.t, cmd, in, out, bufio.NewScanner(out)}
 	w.expect("ready")
 	time.Sleep(time.Second)
 	return w
@@ -152,14 +152,16 @@ func (f *fleet) join(variables, program, name string) *worker {
 
 // A worker is a process that holds its lock until its input ends.
 type worker struct {
-	t   *testing.T
-	cmd *exec.Cmd
-	in  io.Closer
-	out *bufio.Scanner
+	t    *testing.T
+	cmd  *exec.Cmd
+	in   io.Closer
+	pipe io.Closer // of out
+	out  *bufio.Scanner
 }
 
 func (w *worker) expect(line string) {
-	require.True(w.t, w.out.Scan(), "a waiter has given up: %v", w.cmd)
+	defer time.AfterFunc(3*eventually, func() { _ = w.pipe.Close() }).Stop()
+	require.True(w.t, w.out.Scan(), "a waiter has given up, or is stuck: %v", w.cmd)
 	require.Equal(w.t, line, w.out.Text(), w.cmd.String())
 }
 

@@ -3,11 +3,11 @@
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
-//	locker, err := redlock.New(addrs, redlock.WithFailoverGuard(10*time.Second))
+//	locker, err := redlock.NewFromEnv() // with the variables that "redlock check" prints
 //	...
 //	defer locker.Close()
 //	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second, // the minimum hold
-//		redlockgocron.WithLockOptions(redlock.WithLongWindow(true))) // It is longer than the guard.
+//		redlockgocron.WithLockOptions(redlock.WithLongWindow(true))) // It may be longer than the guard.
 //	...
 //	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(jobLocker))
 //	...

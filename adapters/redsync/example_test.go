@@ -11,7 +11,8 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// A program that was written for redsync: only its import paths have changed.
+// A program that was written for redsync: only its import paths have changed. As with redsync, a restart
+// or failover can give a lock two holders, until you pass a guard to [NewWithOptions].
 func Example() {
 	cluster, err := redlocktest.New(3) // a program has addresses of its own
 	if err != nil {
@@ -40,7 +41,7 @@ func Example() {
 }
 
 // A program that used redsync's driver for rueidis, valkey-go or go-redis v8 passes the address of
-// its client instead.
+// its client instead. For one holder through a failover, pass the guard to [NewWithOptions].
 func ExampleNewAddressPool() {
 	cluster, err := redlocktest.New(1) // A program has an address of its own.
 	if err != nil {

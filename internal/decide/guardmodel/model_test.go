@@ -3,6 +3,8 @@
 // One node's address leads to several masters in turn. The node must never have promised a lock to a
 // holder and a rival at once, which is all that a quorum needs of it. The rival gets one grant and never
 // renews, since the two can swap roles. Of the library, only the functions for its times run here.
+//
+// Both clients have the same settings. Deletions and long windows appear only as [youngerKey].
 package guardmodel_test
 
 import (
@@ -28,7 +30,7 @@ const (
 	quickFailovers  hazards = 1 << iota // A failover comes during the pause of the one before.
 	staleServer                         // The new master has not copied the last one: it is an earlier master that was demoted, or a replica of one.
 	undemotedMaster                     // An earlier master returns with its replication id, and no term shows that (against step 10).
-	wrongClock                          // The new master's clock is behind or ahead, by any amount.
+	youngerKey                          // The new master's key outlasts its source's, as on a clock that is behind, or after a missed FLUSHALL.
 	otherNodes                          // Other nodes keep the holder's lock valid.
 	stalls                              // A former master executes a command of the holder late, so that its key has any age.
 	lateGrants                          // The rival counts a grant after its proof has ended (against step 9).
@@ -118,7 +120,7 @@ func (m model) steps(from *state, master int, next func(step string, s state)) {
 		m.grants(&s, master) && s.after(m.keyLasts(), keySet(master)) {
 		s.rivalHolds = true
 		s.stamp(rivalPromise)
-		next("master %d grants the lock to the rival", s)
+		next("master %d has no key of the holder by now, and grants the lock to the rival", s)
 	}
 	if s := *from; (master == s.newest || m.has(staleServer)) && m.failOver(&s, master) {
 		next("the next master takes over, with the data of master %d", s)
@@ -130,12 +132,12 @@ func (m model) steps(from *state, master int, next func(step string, s state)) {
 }
 
 // failOver adds a master that has the holder's key from source, with any lag. A very old key is a
-// missing one, as after a restart. On a wrong clock, the key seems to have any age.
+// missing one, as after a restart.
 func (m model) failOver(s *state, source int) bool {
 	if s.newest > m.failovers || !m.has(quickFailovers) && !s.after(m.pause(), reached(s.newest)) {
 		return false
 	}
-	anyAge := m.has(wrongClock) || m.has(stalls) && source < s.newest
+	anyAge := m.has(youngerKey) || m.has(stalls) && source < s.newest
 	s.newest++
 	s.pauses[s.newest] = true
 	s.stamp(reached(s.newest))

@@ -24,9 +24,9 @@ func TestTheGuardKeepsOneHolderWithinItsConditions(t *testing.T) {
 	for delay, margin := range margins {
 		for ttl, failovers := range failoversByTTL {
 			for name, m := range map[string]model{
-				"one node, a pause between failovers": {ttl, ttl, delay, failovers, staleServer | wrongClock | stalls},
-				"one node, a longer guard":            {ttl, ttl + margin, delay, failovers, quickFailovers | staleServer | wrongClock | stalls},
-				"any nodes, no stale server":          {ttl, ttl, delay, failovers, otherNodes | quickFailovers | stalls},
+				"one node, a pause between failovers": {ttl, ttl, delay, failovers, staleServer | youngerKey | stalls},
+				"one node, a longer guard":            {ttl, ttl + margin, delay, failovers, quickFailovers | staleServer | youngerKey | stalls},
+				"any nodes, no key comes back":        {ttl, ttl, delay, failovers, otherNodes | quickFailovers},
 			} {
 				t.Run(fmt.Sprintf("%s, TTL %v, delay %v", name, ttl, delay), func(t *testing.T) { assert.Empty(t, m.search()) })
 			}
@@ -44,9 +44,9 @@ func TestEachConditionOfTheGuardIsNeeded(t *testing.T) {
 			"late grants":                               {ttl, ttl + margin, delay, 1, lateGrants},
 			"back to a master that was not demoted":     {ttl, ttl + margin, delay, 2, undemotedMaster},
 			"quickly on to a stale server":              {ttl, ttl, delay, 2, quickFailovers | staleServer},
-			"quickly on to a clock that is behind":      {ttl, ttl, delay, 2, quickFailovers | wrongClock},
+			"quickly on to a clock that is behind":      {ttl, ttl, delay, 2, quickFailovers | youngerKey},
 			"a margin of only the delay and a second":   {ttl, ttl + delay + time.Second, delay, 2, quickFailovers | staleServer},
-			"several nodes, a clock that is behind":     {ttl, ttl + margin, delay, 1, otherNodes | wrongClock},
+			"several nodes, a clock that is behind":     {ttl, ttl + margin, delay, 1, otherNodes | youngerKey},
 			"several nodes, a stall and a stale server": {ttl, ttl + margin, delay, 2, otherNodes | stalls | staleServer},
 		} {
 			t.Run(fmt.Sprintf("%s, delay %v", name, delay), func(t *testing.T) {
