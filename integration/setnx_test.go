@@ -62,7 +62,8 @@ func TestTheManualLeadsFromSetNXThroughAFailoverToThreeServers(t *testing.T) {
 	waiters[1].finish()
 
 	t.Log("the fleet moves to three servers")
-	moving, mover := advised+f.snippet("docs/operations.md", "PREVIOUS_NODES"), f.snippet("docs/operations.md", "WithPrevious")
+	moving := advised + "oldPrefix=\n" + f.snippet("docs/operations.md", "PREVIOUS_NODES")
+	mover := f.snippet("docs/operations.md", "WithPrevious")
 	f.awaitOutput(moving+"redlock check", "the new list is ready")
 	movingProgram := f.build("moving", mover)
 	f.handOver("", movingProgram)

@@ -17,9 +17,9 @@ var everything = flag.Bool("everything", false, "explore four failovers, and mor
 var margins = map[time.Duration]time.Duration{connpolicy.DefaultDelay: 4 * time.Second, 20 * time.Second: 24 * time.Second}
 
 func TestTheGuardKeepsOneHolderWithinItsConditions(t *testing.T) {
-	failoversByTTL := map[time.Duration]int{30 * time.Second: 3}
+	failoversByTTL := map[time.Duration]int{10 * time.Second: 2, 30 * time.Second: 3}
 	if *everything {
-		failoversByTTL = map[time.Duration]int{10 * time.Second: 3, 30 * time.Second: maxMasters - 1, 90 * time.Second: 3}
+		failoversByTTL = map[time.Duration]int{10 * time.Second: 2, 30 * time.Second: maxMasters - 1, 90 * time.Second: 3}
 	}
 	for delay, margin := range margins {
 		for ttl, failovers := range failoversByTTL {
