@@ -17,6 +17,7 @@ var everything = flag.Bool("everything", false, "explore four failovers, and mor
 var margins = map[time.Duration]time.Duration{connpolicy.DefaultDelay: 4 * time.Second, 20 * time.Second: 24 * time.Second}
 
 func TestTheGuardKeepsOneHolderWithinItsConditions(t *testing.T) {
+	// A TTL below the delay allows many renewals in each overlap, so a third failover would take too long.
 	failoversByTTL := map[time.Duration]int{10 * time.Second: 2, 30 * time.Second: 3}
 	if *everything {
 		failoversByTTL = map[time.Duration]int{10 * time.Second: 2, 30 * time.Second: maxMasters - 1, 90 * time.Second: 3}
