@@ -19,7 +19,7 @@ type failoverTime struct {
 	stopsAll bool          // the list has no other nodes, which could grant locks meanwhile
 }
 
-// failoverOf ignores the default failover delay, because a server that has it may never fail over. But
+// failoverOf expects no failover of a server that has neither a replica nor a chosen failover delay. But
 // Sentinels always count, since they may not have found the replicas yet.
 func failoverOf(servers []*server) failoverTime {
 	f := failoverTime{stopsAll: servers[0].votes == 1}

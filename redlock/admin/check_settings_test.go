@@ -82,11 +82,11 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 		{3, unchanged, "WAIT_FOR_GUARD=false", "RESTART_GUARD=10s TTL=10s WAIT_FOR_GUARD=false"},
 		{3, unchanged, "RESTART_GUARD=10s", ""},
 	} {
-		got := advisedVariables(judge(serversWith(t, test.nodes, test.given, test.servers), nil, false))
+		got := advisedVariables(judge(serversWith(t, test.nodes, test.given, test.servers), nil))
 		assert.Equal(t, test.want, got, test.given)
 		if got != "" {
 			servers := serversWith(t, test.nodes, got, test.servers)
-			v := judge(servers, nil, false)
+			v := judge(servers, nil)
 			assert.Empty(t, v.AdviceEnv+v.AdviceFlags+v.AdviceRunFlags+v.AdviceGo, "after %s", got)
 			assert.Empty(t, listFindings(servers), "after %s", got)
 		}
@@ -95,7 +95,7 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 
 func TestAllAdviceForAMasterWithAReplicaAgrees(t *testing.T) {
 	servers := serversWith(t, 1, "", withReplica)
-	v := judge(servers, nil, false)
+	v := judge(servers, nil)
 	assert.Regexp(t, `about 8.5s.* TTL of 30s.* tolerance of 15s`, v.Advice)
 	assert.Equal(t, "--failover-guard 30s", v.AdviceFlags)
 	assert.Equal(t, "--ttl 30s", v.AdviceRunFlags)
@@ -103,7 +103,7 @@ func TestAllAdviceForAMasterWithAReplicaAgrees(t *testing.T) {
 	assert.Regexp(t, `about 8.5s.*--ttl.* 30s .*holders .* 11.2s and waiters .* 13s.* pauses for 34s.*DNS.*setup.md`, assumptions(servers, false))
 
 	servers[0].moving = true
-	assert.Empty(t, judge(servers, nil, true).AdviceRunFlags, "a move keeps its TTL")
+	assert.Empty(t, judge(servers, nil).AdviceRunFlags, "a move keeps its TTL")
 }
 
 func TestANewListIsNotReadyWhileAGuardRefusesTheTTL(t *testing.T) {
@@ -119,7 +119,7 @@ func TestANewListIsNotReadyWhileAGuardRefusesTheTTL(t *testing.T) {
 }
 
 func TestTheAdviceForGoHasTheValuesOfTheVariables(t *testing.T) {
-	v := judge(serversWith(t, 1, "KEY_PREFIX=it's: RESTART_GUARD=10s WAIT_FOR_GUARD=true", quickSentinels, clustered), nil, false)
+	v := judge(serversWith(t, 1, "KEY_PREFIX=it's: RESTART_GUARD=10s WAIT_FOR_GUARD=true", quickSentinels, clustered), nil)
 	assert.Equal(t, `# If clients are running, deploy three times: first REDLOCK_TTL=10s, then the guard, then the rest.
 # If clients are running, the new key prefix needs a move, or a lock can get two holders.
 export REDLOCK_KEY_PREFIX='{it'\''s}:'
@@ -145,11 +145,13 @@ func TestCheckWithholdsVariablesThatCouldMislead(t *testing.T) {
 		"no grants":        fails(probe.Failures{Scripts: slots.ErrSameCluster}),
 		"a second setting": func(f *facts) { f.config.KeyPrefix = "lock: REDLOCK_PASSWORD=hunter2" },
 	} {
-		v := judge(serversWith(t, 3, "FAILOVER_GUARD=10s TTL=30s", servers), nil, false)
+		v := judge(serversWith(t, 3, "FAILOVER_GUARD=10s TTL=30s", servers), nil)
 		assert.Empty(t, v.AdviceEnv, name)
 		assert.NotContains(t, fmt.Sprint(v), "hunter2")
 	}
-	moving := judge(serversWith(t, 1, ""), nil, true)
+	servers := serversWith(t, 1, "")
+	servers[0].moving = true
+	moving := judge(servers, nil)
 	assert.Empty(t, moving.AdviceEnv)
 	assert.Equal(t, "--failover-guard 10s", moving.AdviceFlags)
 }
