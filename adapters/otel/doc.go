@@ -8,7 +8,7 @@
 //	observer, err := redlockotel.New("orders")
 //	...
 //	defer observer.Close() // after locker.Close, and before the providers shut down
-//	locker, err := redlock.New(addrs, redlock.WithRestartGuard(10*time.Second), redlock.WithObserver(observer))
+//	locker, err := redlock.NewFromEnv(redlock.WithObserver(observer))
 //	...
 //	defer locker.Close()
 //	observer.Track(locker)

@@ -9,7 +9,7 @@
 //
 //	metrics := redlockprom.New("orders")
 //	prometheus.MustRegister(metrics)
-//	locker, err := redlock.New(addrs, redlock.WithRestartGuard(10*time.Second), redlock.WithObserver(metrics))
+//	locker, err := redlock.NewFromEnv(redlock.WithObserver(metrics))
 //	...
 //	metrics.Track(locker)
 //
