@@ -14,6 +14,9 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -93,5 +96,31 @@ func TestTheVariablesForWaitingServeOnlyRunsThatWait(t *testing.T) {
 		}
 		assert.Equal(t, test.tolerance, c.Lock.OutageTolerance, test)
 		assert.Equal(t, test.waits, c.Lock.WaitForGuard, test)
+	}
+}
+
+func TestTheCommandHasTheLibrarysDefaultsForNodes(t *testing.T) {
+	r := runnerOf(t, "", "")
+	defer setenv([]string{"REDLOCK_NODES=a:1", "REDLOCK_PREVIOUS_NODES=b:1", "REDLOCK_PREVIOUS_KEY_PREFIX="})()
+	ours, err := connect(t.Context(), r.Command, r.log)
+	require.NoError(t, err)
+	defer ours.Close()
+	theirs, err := redlock.New([]string{"a:1"})
+	require.NoError(t, err)
+	defer theirs.Close()
+	for _, got := range []pool.Config{node.SetOf(ours).Node, node.SetOf(ours).Previous.Node} {
+		assert.EqualExportedValues(t, node.SetOf(theirs).Node, got, "give nodeOptions the same default")
+	}
+}
+
+// Otherwise a typo would count as 0 or false.
+func TestAVariableRefusesWhatItsFlagRefuses(t *testing.T) {
+	for _, name := range settings.All() {
+		if _, _, errs := program(t.Context(), nil, "run", "--"+name+"=banana"); !strings.Contains(errs, "invalid value") {
+			assert.NotEqual(t, settings.TTL, name, "the flag parser words its refusal differently: %s", errs)
+			continue
+		}
+		_, _, errs := program(t.Context(), []string{settings.Variable(name) + "=banana"}, "run", "job", "--", os.Args[0])
+		assert.Contains(t, errs, settings.Variable(name)+": ", "add the setting to Source.Malformed")
 	}
 }

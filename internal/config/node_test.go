@@ -2,6 +2,7 @@ package config_test
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -28,7 +29,7 @@ var (
 	ofLocker = source{locker: true}
 )
 
-// sources classifies the fields of pool.Config. A field that Sentinels need also belongs in SplitSentinels.
+// sources classifies the fields of pool.Config.
 var sources = map[string]source{
 	"Address": ofNode, "Redigo": ofNode,
 	"Dial": ofEither, "TLS": ofEither, "Credentials": ofEither, "NextCredentials": ofEither, "Moved": ofEither, "MaxLifetime": ofEither,
@@ -75,5 +76,21 @@ func TestEveryFieldOfAPoolHasASource(t *testing.T) {
 			locker: has(options.PoolConfig(pool.Config{}, plain)),
 			guard:  has(shared),
 		}, field.Name)
+	}
+}
+
+func TestSentinelsGetEveryFieldButThoseOfTheMaster(t *testing.T) {
+	ofMaster := []string{
+		"Redigo", "Credentials", "NextCredentials", "Moved", "MaxLifetime", "RestartGuard", "FailoverGuard", "FailoverDelay", "KeyPrefix", "Monitor",
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[pool.Config]()) {
+		if !field.IsExported() {
+			continue
+		}
+		group := with(field)
+		group.Address = "rediss+sentinel://a/name"
+		_, _, sentinels := group.SplitSentinels()
+		got := len(sentinels) > 0 && !reflect.ValueOf(sentinels[0]).FieldByIndex(field.Index).IsZero()
+		assert.Equal(t, !slices.Contains(ofMaster, field.Name), got, "copy pool.Config.%s in SplitSentinels, or list it in ofMaster", field.Name)
 	}
 }

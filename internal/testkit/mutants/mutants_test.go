@@ -2,6 +2,7 @@ package main
 
 import (
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -27,4 +28,19 @@ func TestTheNextHuntBeginsWithTheTestThatCaughtTheMutant(t *testing.T) {
 		{mutant{name: "b", text: "A bug.\n"}, "NOTHING: A bug."},
 	}))
 	require.Equal(t, map[string]catcher{"a": {"./pool", "TestA"}}, readTable(path))
+}
+
+func TestEveryMutantStillApplies(t *testing.T) {
+	tree, err := filepath.Abs("../../..")
+	require.NoError(t, err)
+	all, err := mutants(tree)
+	require.NoError(t, err)
+	require.NotEmpty(t, all)
+	patched := regexp.MustCompile(`(?m)^\+\+\+ b/(\S+)`)
+	for _, m := range all {
+		for _, file := range patched.FindAllStringSubmatch(m.text, -1) {
+			assert.FileExists(t, filepath.Join(tree, file[1])) // The test cache does not see what git reads.
+		}
+		assert.NoError(t, m.check(t.Context(), tree))
+	}
 }
