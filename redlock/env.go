@@ -34,6 +34,8 @@ const fileTimeout = 15 * time.Second
 // only warns of a wrong REDLOCK_OUTAGE_TOLERANCE or REDLOCK_WAIT_FOR_GUARD, of a variable that looks
 // misspelt, and of a TTL that outlasts a guard. These warnings go to [WithLogger], or else to [slog.Default].
 //
+// A refused REDLOCK_PASSWORD or password file is retried like one of [WithCredentials].
+//
 // [variables]: https://github.com/redquorum/go-redlock/blob/main/docs/reference.md#flags
 func NewFromEnv(opts ...Option) (*Locker, error) {
 	env, c := settings.ForProgram(), defaults()
@@ -60,16 +62,14 @@ func NewFromEnv(opts ...Option) (*Locker, error) {
 		c.Lock.TTL = settings.DefaultTTL(c.GuardLengths()...)
 	}
 	if err := c.Validate(); err != nil {
-		return nil, config.Errorf("%s", env.NameVariables(errtext.Of(err), false))
+		return nil, err
 	}
 	if err := c.CheckGuards(&c.Lock); err != nil {
-		logs.Warnings.Warn(refusedDefaults, "reason", env.NameVariables(errtext.Of(err), false))
+		logs.Warnings.Warn(refusedDefaults, "reason", errtext.Of(err))
 		c.NoDefaultsWarning = true
 	}
-	if l, err = newOnAddresses(&c, addrs); err != nil {
-		return nil, config.Errorf("%s: %s", env.NodeVariables(), errtext.Of(err))
-	}
-	return l, nil
+	l, err = newOnAddresses(&c, addrs)
+	return l, err
 }
 
 // addLists completes c with how to reach the nodes, and with the previous list. It returns the addresses.
@@ -86,7 +86,7 @@ func addLists(c *config.Locker, env *settings.Source, logs settings.Logs) ([]str
 	}
 	old, err := New(previous.Addrs, previous.Option())
 	if err != nil {
-		return nil, config.Errorf("%s: %s", settings.Variable(settings.Previous+settings.Nodes), env.NameVariables(errtext.Of(err), true))
+		return nil, err
 	}
 	c.Apply(WithPrevious(old))
 	return current.Addrs, old.Close()

@@ -170,6 +170,11 @@ func Of(err error) Kind {
 	return Other
 }
 
+// OfPassword reports whether a server has refused a password that was sent.
+func OfPassword(err error) bool {
+	return strings.HasPrefix(Text(err), "WRONGPASS") || strings.HasPrefix(Text(err), "invalid password")
+}
+
 // refusedCommand finds the command in "unknown command 'x'" and in "no permissions to run the 'x|y' command".
 var refusedCommand = regexp.MustCompile("(?:command|run the) ['`](\\w+)")
 

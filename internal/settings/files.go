@@ -37,8 +37,10 @@ func fileReader(label, path string, limit int) func() ([]byte, error) {
 			return data, err
 		case strings.Contains(path, "-----BEGIN"):
 			return nil, fmt.Errorf("%s: want a file name, not PEM text", label)
-		case path != TrimStray(path):
-			return nil, fmt.Errorf("%s: %w; the file name has white space or quotes around it", label, failed.Err)
+		case leftover(path) != nil:
+			return nil, fmt.Errorf("%s: %w; %w", label, failed.Err, leftover(path))
+		case path != strings.TrimSpace(path):
+			return nil, fmt.Errorf("%s: %w; the file name has white space or a line break at one end", label, failed.Err)
 		}
 		return nil, fmt.Errorf("%s: cannot read the file: %w", label, failed.Err)
 	}

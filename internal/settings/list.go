@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -18,6 +20,18 @@ type List struct {
 	Addrs     []string
 	KeyPrefix string
 	Node      pool.Config
+	labels    config.Labels
+}
+
+func (l *List) anyAddress(has func(pool.Address) bool) bool {
+	return slices.ContainsFunc(l.Addrs, func(addr string) bool {
+		a, _ := pool.ParseAddress(addr) // SplitAddresses has accepted it.
+		return has(a)
+	})
+}
+
+func (l *List) hasPassword() bool {
+	return l.anyAddress(func(a pool.Address) bool { return a.Password() != "" })
 }
 
 // Option returns the option that gives a Locker all of the list but its addresses.
@@ -25,6 +39,7 @@ func (l *List) Option() config.Func {
 	return func(c *config.Locker) {
 		c.KeyPrefix = l.KeyPrefix
 		c.Node = l.Node
+		c.Labels = l.labels
 	}
 }
 
@@ -77,7 +92,6 @@ func (s *Source) Lists(ctx context.Context, c *config.Locker, logs Logs) (curren
 	if err := (listReader{Source: s, logs: logs}).complete(ctx, current); err != nil {
 		return nil, nil, err
 	}
-	warnOfIgnoredDatabase(logs.Warnings, current.Addrs)
 	if previous, err = s.previousList(ctx, c, logs); err != nil {
 		return nil, nil, err
 	}
@@ -103,30 +117,6 @@ func (s *Source) contradiction(c *config.Locker) error {
 	return nil
 }
 
-// NameVariables returns the text of an error of package config about either list, in which
-// the variables stand in place of the options whose values they have given.
-func (s *Source) NameVariables(text string, previous bool) string {
-	r := listReader{Source: s, previous: previous}
-	pairs := []string{"without WithFailoverGuard", "without " + Variable(r.name(FailoverGuard))}
-	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}, guardField{name: TTL, option: "WithTTL"}) {
-		if name := r.name(g.name); s.Has(name) {
-			pairs = append(pairs, fmt.Sprintf("%s(%v)", g.option, s.Duration(name)), fmt.Sprintf("%s=%v", Variable(name), s.Duration(name)))
-		}
-	}
-	if name := r.name(KeyPrefix); s.Has(name) {
-		pairs = append(pairs, "WithKeyPrefix(", Variable(name)+" (")
-	}
-	return strings.NewReplacer(pairs...).Replace(text)
-}
-
-// NodeVariables names the variables that have the addresses.
-func (s *Source) NodeVariables() string {
-	if s.isMoving() {
-		return Variable(Nodes) + " and " + Variable(Previous+Nodes)
-	}
-	return Variable(Nodes)
-}
-
 // A listReader reads the settings that describe one list of nodes.
 type listReader struct {
 	*Source
@@ -142,8 +132,27 @@ func (r listReader) name(setting string) string {
 	return setting
 }
 
+func (r listReader) has(setting string) bool       { return r.Has(r.name(setting)) }
 func (r listReader) value(setting string) string   { return r.Text(r.name(setting)) }
 func (r listReader) labelOf(setting string) string { return r.label(r.name(setting)) }
+
+// labels makes a Locker's errors name the settings in place of the options whose values they have given.
+func (r listReader) labels() config.Labels {
+	nodes, previous := r.labelOf(Nodes), r.label(Previous+Nodes)
+	pairs := []string{"without WithFailoverGuard", "without " + r.labelOf(FailoverGuard)}
+	if r.isMoving() {
+		pairs = append(pairs, nodes+": WithPrevious", nodes+" and "+previous, "WithPrevious", previous)
+	}
+	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}, guardField{name: TTL, option: "WithTTL"}) {
+		if name := r.name(g.name); r.Has(name) {
+			pairs = append(pairs, fmt.Sprintf("%s(%v)", g.option, r.Duration(name)), r.Spell(name, r.Duration(name)))
+		}
+	}
+	if r.has(KeyPrefix) {
+		pairs = append(pairs, "WithKeyPrefix(", r.labelOf(KeyPrefix)+" (")
+	}
+	return config.Labels{Nodes: nodes + ": ", Options: pairs}
+}
 
 // complete adds the addresses to a list, and the credentials and TLS unless options have set them.
 func (r listReader) complete(ctx context.Context, l *List) (err error) {
@@ -158,8 +167,11 @@ func (r listReader) complete(ctx context.Context, l *List) (err error) {
 	if err := r.checkKeyPrefix(); err != nil {
 		return err
 	}
+	r.warnOfForeignNames(l)
+	l.labels = r.labels()
+	poolhooks.Of(&l.Node).Hints = r.hints(l)
 	if l.Node.Credentials == nil {
-		if l.Node.Credentials, err = r.credentials(ctx, l.Addrs); err != nil {
+		if l.Node.Credentials, err = r.credentials(ctx, l); err != nil {
 			return err
 		}
 	}
@@ -172,10 +184,12 @@ func (r listReader) complete(ctx context.Context, l *List) (err error) {
 func (r listReader) addresses() ([]string, error) {
 	addrs, err := pool.SplitAddresses(r.NodeLists(r.name(Nodes))...)
 	switch {
-	case err != nil && r.flags == nil && !r.previous: // previousList names its own setting.
-		return nil, fmt.Errorf("%s: %w", Variable(Nodes), err)
-	case err != nil || len(addrs) > 0:
-		return addrs, err
+	case err != nil && r.previous: // previousList names its own setting.
+		return nil, cmp.Or(r.leftoverInNodes(), err)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", r.label(Nodes), cmp.Or(r.leftoverInNodes(), err))
+	case len(addrs) > 0:
+		return addrs, nil
 	case r.flags == nil:
 		return nil, errors.New("no nodes: set " + Variable(Nodes))
 	}
@@ -207,14 +221,8 @@ func (s *Source) orUseFlag(name string) string {
 
 // credentials returns those of the list, or nil. A script may set the variables for the user and the
 // password only to build its URLs, so a password in an address prevails over them.
-func (r listReader) credentials(ctx context.Context, addrs []string) (pool.CredentialsFunc, error) {
-	inAnAddress := func(has func(pool.Address) bool) bool {
-		return slices.ContainsFunc(addrs, func(addr string) bool {
-			a, _ := pool.ParseAddress(addr) // SplitAddresses has accepted it.
-			return has(a)
-		})
-	}
-	user, hasOwn := r.value(User), inAnAddress(func(a pool.Address) bool { return a.Password() != "" })
+func (r listReader) credentials(ctx context.Context, l *List) (pool.CredentialsFunc, error) {
+	user, hasOwn := r.value(User), l.hasPassword()
 	password := func() string { return r.value(Password) }
 	switch {
 	case r.value(PasswordFile) != "" && hasOwn:
@@ -225,8 +233,12 @@ func (r listReader) credentials(ctx context.Context, addrs []string) (pool.Crede
 			return nil, err
 		}
 	case r.value(Password) != "" && !hasOwn:
-	case user != "" && !inAnAddress(func(a pool.Address) bool { return a.User == user }):
-		return nil, fmt.Errorf("%s needs %s or %s", r.labelOf(User), r.labelOf(PasswordFile), Variable(r.name(Password)))
+	case user != "" && !l.anyAddress(func(a pool.Address) bool { return a.User == user }):
+		if hasOwn {
+			return nil, fmt.Errorf("%s: %w", r.labelOf(User), cmp.Or(leftover(user),
+				errors.New("an address has a password without this user; write redis://USER:PASSWORD@host, or no login there")))
+		}
+		return nil, fmt.Errorf("%s needs %s or %s", r.labelOf(User), r.labelOf(PasswordFile), r.labelOf(Password))
 	default:
 		return nil, nil
 	}

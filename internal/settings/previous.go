@@ -31,7 +31,7 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 	// The error of Validate would lead users to remove the delay, and so take it from the previous list too.
 	if c.Node.FailoverGuard == 0 && c.Node.FailoverDelay != 0 {
 		meant := s.label(Previous + FailoverDelay)
-		if s.flags != nil {
+		if meant != Variable(Previous+FailoverDelay) {
 			meant += " (" + Variable(Previous+FailoverDelay) + ")"
 		}
 		return nil, fmt.Errorf("%s needs %s; if it is meant for the previous list, give it as %s, and set the current one to 0",
@@ -52,7 +52,7 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 	if slices.ContainsFunc([]string{User, Password, PasswordFile}, s.GivesPrevious) {
 		l.Node.Credentials = nil
 	}
-	if slices.ContainsFunc([]string{TLSCA, TLSCert, TLSKey, TLSServerName, TLSInsecure}, s.GivesPrevious) {
+	if slices.ContainsFunc(ofTLS, s.GivesPrevious) {
 		l.Node.TLS = nil
 	}
 	if err := (listReader{s, true, logs}).complete(ctx, l); err != nil {

@@ -52,9 +52,15 @@ var ofAList = []string{
 	Nodes, KeyPrefix, RestartGuard, FailoverGuard, FailoverDelay, TLSCA, TLSCert, TLSKey, TLSServerName, TLSInsecure, PasswordFile, User, Password,
 }
 
+// ofTLS are the settings that turn TLS on.
+var ofTLS = []string{TLSCA, TLSCert, TLSKey, TLSServerName, TLSInsecure}
+
+// ofALock are the settings that only some subcommands read.
+var ofALock = []string{TTL, OutageTolerance, WaitForGuard}
+
 // All returns the names of all settings.
 func All() []string {
-	all := append([]string{NodeTimeout, TTL, OutageTolerance, WaitForGuard}, ofAList...)
+	all := slices.Concat([]string{NodeTimeout}, ofALock, ofAList)
 	for _, name := range ofAList {
 		all = append(all, Previous+name)
 	}
@@ -95,12 +101,20 @@ func ForCommand(typed func(flag string) []string) *Source {
 	return s
 }
 
-// label returns what messages call a setting.
+// label returns what messages call a setting: its variable if the user has given that, or has no flag to give.
 func (s *Source) label(name string) string {
-	if s.flags != nil {
-		return "--" + name
+	if s.flags == nil || s.Has(name) && !s.isFlag(name) || strings.TrimPrefix(name, Previous) == Password {
+		return Variable(name)
 	}
-	return Variable(name)
+	return "--" + name
+}
+
+// Spell returns a setting with a value, as the user would write it.
+func (s *Source) Spell(name string, value time.Duration) string {
+	if s.label(name) == Variable(name) {
+		return fmt.Sprintf("%s=%v", Variable(name), value)
+	}
+	return fmt.Sprintf("--%s %v", name, value)
 }
 
 func (s *Source) isFlag(name string) bool { return len(s.flags[name]) > 0 }
@@ -158,16 +172,17 @@ func (s *Source) Malformed(name string) error {
 		_, err = parseBool(s.Text(name))
 	}
 	if err != nil && s.Has(name) {
-		return fmt.Errorf("%s: %w", Variable(name), err)
+		return fmt.Errorf("%s: %w", Variable(name), cmp.Or(leftover(s.Text(name)), err))
 	}
 	return nil
 }
 
 // MalformedForNodes is [Source.Malformed] for all settings but those of locks.
 func (s *Source) MalformedForNodes() error {
-	errs := []error{s.Malformed(NodeTimeout)}
-	for _, name := range ofAList {
-		errs = append(errs, s.Malformed(name), s.Malformed(Previous+name))
+	for _, name := range All() {
+		if err := s.Malformed(name); err != nil && !slices.Contains(ofALock, name) {
+			return err
+		}
 	}
-	return cmp.Or(errs...)
+	return nil
 }

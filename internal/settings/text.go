@@ -25,7 +25,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		return 0, malformed
 	}
 	if IsBareNumber(text) {
-		return 0, fmt.Errorf("missing unit: write %.20ss for seconds", text)
+		return 0, fmt.Errorf("missing unit: write %.20ss for seconds, or %.20sms for milliseconds", text, text)
 	}
 	parts := regexp.MustCompile(`^(\d*\.?\d+)d(\d.*)?$`).FindStringSubmatch(text)
 	if parts == nil {

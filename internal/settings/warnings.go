@@ -38,14 +38,32 @@ func (s *Source) warnOfMisspeltVariables(log *slog.Logger) {
 	}
 }
 
-// warnOfIgnoredDatabase warns of a variable for the database, which only an address can select. A
-// script may set the variable to build its addresses, which is no mistake.
-func warnOfIgnoredDatabase(log *slog.Logger, addrs []string) {
-	for _, name := range []string{VariablePrefix + "DB", VariablePrefix + "DATABASE"} {
-		db, err := strconv.Atoi(os.Getenv(name))
-		selects := func(addr string) bool { a, _ := pool.ParseAddress(addr); return a.Database == db }
-		if err == nil && !slices.ContainsFunc(addrs, selects) {
-			log.Warn("ignoring a variable; give the database in the address, as in redis://host:6379/2", "variable", name)
+// warnOfForeignNames warns of variables for the database, TLS or the user, under the names that other
+// clients have for them. A script or program may read such a variable itself, so there is no warning if
+// the list has what the variable asks for.
+func (r listReader) warnOfForeignNames(l *List) {
+	prefix := strings.TrimSuffix(Variable(r.name(Nodes)), "NODES")
+	for _, entry := range os.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		subject, isOurs := strings.CutPrefix(name, prefix)
+		if value = TrimStray(value); !isOurs || value == "" || meantBy(name) != nil {
+			continue
+		}
+		warn := func(remedy string) { r.logs.Warnings.Warn("ignoring a variable; "+remedy, "variable", name) }
+		switch strings.NewReplacer("REDIS_", "", "USE_", "", "ENABLE_", "", "_ENABLED", "").Replace(subject) {
+		case "DB", "DATABASE":
+			if db, err := strconv.Atoi(value); err == nil && !l.anyAddress(func(a pool.Address) bool { return a.Database == db }) {
+				warn("give the database in the address, as in redis://host:6379/2")
+			}
+		case "TLS", "SSL":
+			on := slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(value))
+			if on && l.Node.TLS == nil && !slices.ContainsFunc(ofTLS, r.has) && !l.anyAddress(func(a pool.Address) bool { return a.TLS }) {
+				warn("for TLS, write the address as rediss://host:6379")
+			}
+		case "USERNAME":
+			if l.Node.Credentials == nil && !l.anyAddress(func(a pool.Address) bool { return cmp.Or(a.User, r.value(User), "default") == value }) {
+				warn("give the user in " + prefix + "USER")
+			}
 		}
 	}
 }

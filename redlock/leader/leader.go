@@ -49,7 +49,7 @@ const (
 // If the Locker has no logger, Run reports to [slog.Default] that it cannot reach a quorum of nodes,
 // as with a wrong port. It does so once a minute at most.
 //
-// Run also keeps trying after a permanent failure, such as a wrong password or a missing permission,
+// Run also keeps trying after a permanent failure, such as a missing permission,
 // because it may be corrected on the nodes. If ctx ends and Run has neither led nor seen another
 // candidate, it returns that failure instead of nil.
 //
