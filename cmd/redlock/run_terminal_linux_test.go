@@ -41,6 +41,11 @@ const (
 // nested is a run within a run, which goes before "job".
 const nested = `outer -- env ` + asCommand + `=1 "$R" run `
 
+// onceAttended makes a shell command wait until redlock has finished starting it. Before that, redlock
+// cannot tell whether a Ctrl-C or Ctrl-Z came in time for the command, and sends it again. The command
+// signals its parent, the keeper, and redlock passes that signal back only after the start.
+const onceAttended = `trap attended=1 USR1; kill -USR1 $PPID; until [ $attended ]; do sleep 0.01; done; `
+
 func TestTheCommandHasTheTerminalFromItsStart(t *testing.T) {
 	t.Parallel()
 	cluster := redlocktest.Start(t, 1)
@@ -118,7 +123,7 @@ func TestCtrlZStopsTheCommandAndGivesTheTerminalBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := redlocktest.Start(t, 1)
-			screen, p := onTerminal(t, cluster, jobControl(test.args, test.job))
+			screen, p := onTerminal(t, cluster, jobControl(test.args, onceAttended+test.job))
 			screen.await("ready", 1)
 			screen.suspend()
 			screen.send("continue\nmore\n")
