@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -216,7 +217,7 @@ func TestACommandThatWasSuspendedForTooLongIsKilledBeforeItsLockEnds(t *testing.
 func TestAJobThatStopsItsGroupForTooLongIsKilled(t *testing.T) {
 	t.Parallel()
 	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")
-	screen, p := onTerminal(t, cluster, jobControl("--ttl 8s", `echo $$ >`+file+`; sleep 1; kill -STOP 0`))
+	screen, p := onTerminal(t, cluster, jobControl("--ttl 8s", onceAttended+`echo $$ >`+file+`; kill -STOP 0`))
 	screen.await("stopped with 147", 1)
 	requireFree(t, cluster)
 	assert.False(t, isAlive(t, file), "fg would continue it at once")
@@ -229,7 +230,8 @@ func TestKillingTheGroupOnATerminalKillsACommandThatHasLeftIt(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "id")
 	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
-"$R" run job -- timeout 60 sh -c 'echo $$ >`+file+`; sleep 1; echo ready; exec sleep 60' & read line; kill -KILL %1; read line`)
+"$R" run job -- sh -c '`+onceAttended+`exec "$@"' sh timeout 60 sh -c 'echo $$ >`+file+`; echo ready; exec sleep 60' &
+read line; kill -KILL %1; read line`)
 	screen.await("ready", 1)
 	screen.send("\n")
 	require.Eventually(t, func() bool { return !isAlive(t, file) }, eventually, 10*time.Millisecond)
@@ -239,12 +241,14 @@ func TestKillingTheGroupOnATerminalKillsACommandThatHasLeftIt(t *testing.T) {
 
 func TestACommandThatTakesTheTerminalKeepsItOverASuspensionAndGivesItBack(t *testing.T) {
 	t.Parallel()
-	const shell = `"$R" run job -- bash --norc -i -c 'suspend; stty sane; kill -KILL $$'`
+	const shell = `sh -c 'echo $$; exec "$@"' sh "$R" run job -- bash --norc -i -c 'suspend; stty sane; kill -KILL $$'`
 	script := filepath.Join(t.TempDir(), "script")
 	require.NoError(t, os.WriteFile(script, []byte(shell+`; read line; echo "got $line"`), 0o600))
 	screen, p := onTerminal(t, redlocktest.Start(t, 1), "set -m; sh "+script+`; echo "stopped"; read line; fg >/dev/null`)
 	screen.await("stopped", 1)
-	time.Sleep(time.Second) // The script stops before redlock does.
+	redlock, err := strconv.Atoi(strings.Fields(screen.shown.String())[0])
+	require.NoError(t, err)
+	awaitStop(t, redlock) // The script stops before redlock does.
 	screen.send("continue\nmore\n")
 	screen.await("got more", 1)
 	assert.Equal(t, 0, p.status())
