@@ -44,6 +44,11 @@ func Example_testOfYourOwn() {
 	cluster.Node(2).Stop()
 	err = charge(ctx, locker)
 	fmt.Println("three nodes down, no quorum:", errors.Is(err, redlock.ErrNoQuorum))
+
+	// Close would wait two node timeouts for a stopped node that may still have a key.
+	for i := range 3 {
+		_ = cluster.Node(i).Restart() // If its port has been taken, Close only takes longer.
+	}
 	// Output:
 	// two nodes down: <nil>
 	// what is left behind: 0
