@@ -134,8 +134,6 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --min-hold 1h job -- " + unfit, 127, "no such file"},    // another machine can try
 		{"run --try taken -- ./no-such-command", 127, "no such file"}, // which need not wait
 		{"run --try taken -- true", 193, `redlock: "taken" is held by `},
-		{"run --wait 5s taken -- true", 193, `(waited 5s`},
-		{"run --wait 5s job taken -- true", 193, `"taken"`},
 		{"run --try -E 75 taken -- true", 75, "is held by"},
 		{"run --try --conflict-exit-code 0 taken -- true", 0, ""},
 		{"run -- true", 196, "run: no name to lock"},
@@ -171,6 +169,24 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 			assert.Contains(t, stderr, test.want, test.args)
 		}
 		requireFree(t, cluster)
+	}
+}
+
+// The wait must be long enough for the nodes to reply on a busy machine, so both runs wait at once.
+func TestRunReportsAConflictWhenItsWaitIsOver(t *testing.T) {
+	t.Parallel()
+	for names, want := range map[string]string{"taken": `(waited 5s`, "job taken": `"taken"`} {
+		t.Run(names, func(t *testing.T) {
+			t.Parallel()
+			cluster := redlocktest.Start(t, 3)
+			holder := start(t, cluster, "run", "taken", "--", "sh", "-c", "echo ready; read line")
+			holder.line()
+			status, stdout, stderr := output(t, cluster, strings.Fields("run --wait 5s "+names+" -- true")...)
+			assert.Equal(t, 193, status, stderr)
+			assert.Empty(t, stdout)
+			assert.Contains(t, stderr, want)
+			requireFree(t, cluster)
+		})
 	}
 }
 
