@@ -173,9 +173,10 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 }
 
 // The wait must be long enough for the nodes to reply on a busy machine, so both runs wait at once.
+// The message has the measured time, which is longer than --wait if the process is scheduled late.
 func TestRunReportsAConflictWhenItsWaitIsOver(t *testing.T) {
 	t.Parallel()
-	for names, want := range map[string]string{"taken": `(waited 5s`, "job taken": `"taken"`} {
+	for names, want := range map[string]string{"taken": `\(waited [5-9](\.\d)?s`, "job taken": `"taken"`} {
 		t.Run(names, func(t *testing.T) {
 			t.Parallel()
 			cluster := redlocktest.Start(t, 3)
@@ -184,7 +185,7 @@ func TestRunReportsAConflictWhenItsWaitIsOver(t *testing.T) {
 			status, stdout, stderr := output(t, cluster, strings.Fields("run --wait 5s "+names+" -- true")...)
 			assert.Equal(t, 193, status, stderr)
 			assert.Empty(t, stdout)
-			assert.Contains(t, stderr, want)
+			assert.Regexp(t, want, stderr)
 			requireFree(t, cluster)
 		})
 	}
