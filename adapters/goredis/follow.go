@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -26,6 +27,15 @@ func follow(client *redis.Client) pool.MovedFunc {
 		client = client.WithTimeout(followTimeout)
 	}
 	return func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
+		if timeout := client.Options().ReadTimeout; timeout <= 0 || timeout > followTimeout {
+			q := question{client, server.RunID}
+			due, answered := context.WithTimeout(context.WithoutCancel(ctx), followTimeout)
+			defer answered()
+			if !q.begin(due) {
+				return false
+			}
+			defer openQuestions.Delete(q)
+		}
 		switch {
 		case server.Server != 0:
 			return differs(client.Info(ctx, "server").Val(), "run_id:", server.RunID)
@@ -35,6 +45,31 @@ func follow(client *redis.Client) pool.MovedFunc {
 			return differs(info, "laddr=", remote.String())
 		}
 		return false
+	}
+}
+
+// A question goes through a client without deadlines, and keeps one of its connections for as long as the
+// server hangs. So only one may be open about each server.
+type question struct {
+	client *redis.Client
+	runID  string
+}
+
+// openQuestions maps each open [question] to a context that ends when it is answered or overdue. It is
+// global, because Lockers share clients, and the redsync adapter may call [Node] for each question.
+var openQuestions sync.Map
+
+// begin opens the question as soon as no equal one is open. It fails if that one is overdue.
+func (q question) begin(due context.Context) bool {
+	for {
+		open, found := openQuestions.LoadOrStore(q, due)
+		if !found {
+			return true
+		}
+		<-open.(context.Context).Done()
+		if still, _ := openQuestions.Load(q); still == open {
+			return false
+		}
 	}
 }
 

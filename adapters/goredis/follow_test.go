@@ -67,3 +67,31 @@ func TestFollowingOnlyShortensTheTimeoutOfAClient(t *testing.T) {
 		})
 	}
 }
+
+func TestQuestionsKeepOneConnectionOfAClientWithoutDeadlines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlocktest.StartPiped(t, 1)
+		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return c.Dial(ctx, network, c.Addrs()[0])
+		}
+		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", Dialer: dial, ReadTimeout: -2, WriteTimeout: -2})
+		defer func() { require.NoError(t, client.Close()) }()
+		var answers atomic.Int32
+		askThrice := func() {
+			for range 3 {
+				go func() {
+					if askWhetherMoved(t, client) {
+						answers.Add(1)
+					}
+				}()
+			}
+			time.Sleep(time.Minute)
+		}
+		c.Node(0).SetReplyDelay(10 * time.Millisecond)
+		askThrice()
+		require.EqualValues(t, 3, answers.Load(), "Lockers that share a client must each get an answer")
+		c.Node(0).Hang()
+		askThrice()
+		require.EqualValues(t, 1, client.PoolStats().TotalConns)
+	})
+}
