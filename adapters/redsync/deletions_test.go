@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,16 +26,19 @@ const (
 // A program is a Redsync whose connections can end as they do when a process exits.
 type program struct {
 	*redsync.Redsync
-	exit context.CancelFunc
+	exit         context.CancelFunc
+	farWriteTime *atomic.Int64 // how long each write to the far node takes
 }
 
 // An exitingConn writes nothing once its program has exited. What it has written still arrives.
 type exitingConn struct {
 	net.Conn
-	exited func() error
+	exited    func() error
+	writeTime *atomic.Int64
 }
 
 func (c exitingConn) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(c.writeTime.Load()))
 	if c.exited() != nil {
 		return 0, net.ErrClosed
 	}
@@ -45,16 +48,17 @@ func (c exitingConn) Write(p []byte) (int, error) {
 func startProgram(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) program {
 	t.Helper()
 	running, exit := context.WithCancel(t.Context())
+	writeTimes := make([]atomic.Int64, len(c.Addrs()))
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := c.Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		return exitingConn{conn, running.Err}, nil
+		return exitingConn{conn, running.Err, &writeTimes[slices.Index(c.Addrs(), addr)]}, nil
 	}
 	rs := redsync.NewWithOptions(redigoPools(t, c, dial), opts...)
 	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
-	return program{rs, exit}
+	return program{rs, exit, &writeTimes[far]}
 }
 
 // holding returns a mutex that all nodes have had for so long that their connections are idle.
@@ -112,6 +116,26 @@ func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 			ended, cancel := context.WithCancel(t.Context())
 			cancel()
 			require.Error(t, p.NewMutex("other").LockContext(ended))
+			unlock(t, m)
+		},
+		"after a short deadline": func(t *testing.T, _ *redlocktest.Cluster, p program) {
+			other, m := p.holding(t, "other"), p.holding(t, job)
+			short, cancel := context.WithTimeout(t.Context(), farTrip/2)
+			defer cancel()
+			_, err := other.UnlockContext(short)
+			require.NoError(t, err)
+			time.Sleep(longIdle)
+			unlock(t, m)
+		},
+		"while the grant is in flight, and a goroutine writes": func(t *testing.T, _ *redlocktest.Cluster, p program) {
+			unlock(t, p.holding(t, job))
+			for i := range 10 {
+				require.NoError(t, p.NewMutex(strconv.Itoa(i), redsync.WithExpiry(500*time.Millisecond)).Lock())
+			}
+			p.farWriteTime.Store(int64(time.Millisecond))
+			m := p.NewMutex(job)
+			require.NoError(t, m.Lock())
+			time.Sleep(farTrip / 4)
 			unlock(t, m)
 		},
 		"by the value of another process": func(t *testing.T, c *redlocktest.Cluster, p program) {
@@ -198,20 +222,27 @@ func TestANodeThatWasNeverReachedDelaysNoUnlock(t *testing.T) {
 	})
 }
 
-func TestOfOverlappingUnlocksOnlyOneWaitsLongForAHungNode(t *testing.T) {
+func TestAHungNodeDelaysOnlyTheFirstUnlockOfTheLocksThatItHasGranted(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		p := startProgram(t, c)
 		mutexes := []*redsync.Mutex{p.holding(t, "a"), p.holding(t, "b"), p.holding(t, "c")}
 		c.Node(far).Hang()
-		took := make([]time.Duration, len(mutexes))
-		var wg sync.WaitGroup
-		for i, m := range mutexes {
-			wg.Go(func() { took[i] = timed(func() { unlock(t, m) }) })
+		c.Node(far).DropConnections()
+		time.Sleep(time.Millisecond)
+		require.Less(t, timed(func() { unlock(t, mutexes[0]) }), 500*time.Millisecond)
+		for _, m := range mutexes[1:] {
+			time.Sleep(2 * time.Second)
+			require.Zero(t, timed(func() { unlock(t, m) }))
 		}
-		wg.Wait()
-		slices.Sort(took)
-		require.LessOrEqual(t, took[1], 125*time.Millisecond)
-		require.Greater(t, took[2], 200*time.Millisecond)
+	})
+}
+
+func TestAFailedTryDoesNotWaitForANodeThatNeverHadItsKey(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		c.Node(far).SetReplyDelay(farTrip)
+		p := startProgram(t, c)
+		p.holding(t, job)
+		require.Less(t, timed(func() { require.Error(t, p.NewMutex(job).TryLock()) }), time.Millisecond)
 	})
 }
 
