@@ -18,7 +18,7 @@ const (
 )
 
 const aboutStalls = `One node is stopped %d times, for %s in every %s. Meanwhile both subjects try %d new names a second, side by side, and
-release what they get. A cell gives the share of these tries that got their lock. The others mostly began too early in a stall.`
+release what they get. A cell gives the share of these tries that got their lock. Most others timed out before the stall ended.`
 
 func stalls(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
 	count := 5
