@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -38,7 +37,6 @@ func startStrictTLS(t *testing.T) string {
 			serving.Go(func() {
 				defer conn.Close()
 				assert.Error(t, tls.Server(conn, config).HandshakeContext(t.Context()))
-				_, _ = io.Copy(io.Discard, conn) // A reset could overtake the alert.
 			})
 		}
 	})
@@ -53,12 +51,13 @@ func TestRunCheckAndNewFromEnvGiveTheSameHint(t *testing.T) {
 	for _, test := range []struct{ nodes, variables, want string }{
 		{node.Addr(), "PASSWORD=hunter2\n", "line breaks.* in REDLOCK_PASSWORD are part of the password"},
 		{node.Addr(), "PASSWORD_FILE=" + file, "spaces.* REDLOCK_PASSWORD_FILE are part of the password"},
-		{node.Addr(), `PASSWORD=hunter2;USER="ann"`, "REDLOCK_USER: remove the quotes"},
+		{node.Addr(), `PASSWORD=hunter2;USER="ann"`, "quotes.* REDLOCK_USER gives the user"},
 		{"redis://:$hunter2@" + node.Addr(), "", "REDLOCK_NODES, where variables are not expanded"},
 		{"redis://ann@" + node.Addr(), "PASSWORD=hunter2", "REDLOCK_PASSWORD is ignored.* REDLOCK_USER"},
-		{"unix:///nonexistent/$NAME", "", "REDLOCK_NODES: .*nothing has expanded"},
+		{"unix:///nonexistent/$NAME", "", "REDLOCK_NODES .*nothing has expanded"},
 		{redlocktest.Start(t, 1).Addrs()[0], "PREVIOUS_PASSWORD=hunter2;PREVIOUS_NODES=" + node.Addr(), "in REDLOCK_PREVIOUS_PASSWORD are"},
 		{"rediss://" + strict, "", "see (--tls-ca|REDLOCK_TLS_CA)"},
+		{node.Addr(), "PREVIOUS_NODES=rediss://" + strict, "see (--previous-tls-ca|REDLOCK_PREVIOUS_TLS_CA)"},
 		{strict, "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"rediss+sentinel://" + strict + "/name", "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"redis+sentinel://" + node.Addr() + "/name?sentinel_password=x", "PASSWORD=hunter2", `disabled. \(check the Sentinels' login`},

@@ -124,9 +124,9 @@ type listReader struct {
 	logs     Logs
 }
 
-// name returns the setting from which the list takes a value.
+// name returns the setting from which the list takes a value, or its own if none is given.
 func (r listReader) name(setting string) string {
-	if r.previous && r.GivesPrevious(setting) {
+	if r.previous && (r.GivesPrevious(setting) || !r.Has(setting)) {
 		return Previous + setting
 	}
 	return setting
@@ -184,12 +184,10 @@ func (r listReader) complete(ctx context.Context, l *List) (err error) {
 func (r listReader) addresses() ([]string, error) {
 	addrs, err := pool.SplitAddresses(r.NodeLists(r.name(Nodes))...)
 	switch {
-	case err != nil && r.previous: // previousList names its own setting.
-		return nil, cmp.Or(r.leftoverInNodes(), err)
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w", r.label(Nodes), cmp.Or(r.leftoverInNodes(), err))
-	case len(addrs) > 0:
-		return addrs, nil
+	case err != nil && !r.previous: // previousList names its own setting.
+		return nil, fmt.Errorf("%s: %w", r.label(Nodes), err)
+	case err != nil || len(addrs) > 0:
+		return addrs, err
 	case r.flags == nil:
 		return nil, errors.New("no nodes: set " + Variable(Nodes))
 	}

@@ -172,11 +172,3 @@ func FuzzAnAddedByteIsOneTypo(f *testing.F) {
 		assert.Equal(t, meantBy(wrong+"_"), meantBy(wrong+"__"))
 	})
 }
-
-func FuzzAPasswordInAnAddressIsNoLeftover(f *testing.F) {
-	f.Add(`"${a}#`)
-	f.Fuzz(func(t *testing.T, password string) {
-		nodes := "redis://:" + strings.Join(strings.Fields(password), "") + "@a:1"
-		assert.NoError(t, listReader{Source: &Source{variables: map[string]string{Nodes: nodes}}}.leftoverInNodes())
-	})
-}

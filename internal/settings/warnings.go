@@ -46,7 +46,7 @@ func (r listReader) warnOfForeignNames(l *List) {
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		subject, isOurs := strings.CutPrefix(name, prefix)
-		if value = TrimStray(value); !isOurs || value == "" || meantBy(name) != nil {
+		if value = TrimStray(value); !isOurs || value == "" {
 			continue
 		}
 		warn := func(remedy string) { r.logs.Warnings.Warn("ignoring a variable; "+remedy, "variable", name) }
@@ -61,7 +61,7 @@ func (r listReader) warnOfForeignNames(l *List) {
 				warn("for TLS, write the address as rediss://host:6379")
 			}
 		case "USERNAME":
-			if l.Node.Credentials == nil && !l.anyAddress(func(a pool.Address) bool { return cmp.Or(a.User, r.value(User), "default") == value }) {
+			if l.Node.Credentials == nil && !r.has(User) && !l.anyAddress(func(a pool.Address) bool { return cmp.Or(a.User, "default") == value }) {
 				warn("give the user in " + prefix + "USER")
 			}
 		}

@@ -12,6 +12,8 @@ var (
 
 	// setting matches an option in a connection string of StackExchange.Redis, which Azure shows.
 	setting = regexp.MustCompile(`(^|[,;])\w+=`)
+	// comment matches a # that begins no fragment of a URL.
+	comment = regexp.MustCompile(`(^|\s)#|#$`)
 	// repeatableEndpoint captures a host and port in a place where no password can be.
 	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]{1,255}:\d{1,5})(?:[/?#:,;][^@]*)?$`)
 )
@@ -32,13 +34,18 @@ func addressError(s string, refusal error) error {
 func likelyCause(s string, refusal error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
 	userInfo := rest[:max(strings.LastIndexByte(rest, '@'), 0)]
+	public, _, _ := strings.Cut(s[strings.LastIndexByte(s, '@')+1:], "password=") // A password may have any character.
 	switch {
 	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
 		return errors.New("write a list with commas, without brackets and quotes")
-	case strings.Trim(s, `"'`) != s:
+	case strings.Trim(s, `"'“”‘’`) != s:
 		return errors.New("remove the quotes")
 	case strings.ContainsAny(s, "\r\n"):
 		return errors.New("contains a line break, perhaps at the end of the password")
+	case comment.MatchString(public), !isURL && strings.Contains(public, "#"):
+		return errors.New("seems to include a comment, which needs its own line")
+	case strings.ContainsAny(public, "$`{"), strings.HasPrefix(public, "%"):
+		return errors.New("seems to include a variable that nothing has expanded")
 	case !isURL:
 		return causeWithoutScheme(s, refusal)
 	case strings.Contains(scheme, "sentinel") && !sentinelURL.MatchString(s), strings.Contains(rest, "master_name="):
