@@ -79,8 +79,10 @@ func TestQuestionsKeepOneConnectionOfAClientWithoutDeadlines(t *testing.T) {
 		var answers atomic.Int32
 		askThrice := func() {
 			for range 3 {
+				node, err := goredis.Node(client, 1) // The redsync adapter may call this for each question.
+				require.NoError(t, err)
 				go func() {
-					if askWhetherMoved(t, client) {
+					if node.Moved(t.Context(), pool.Identity{RunID: "another", Server: 1}, nil) {
 						answers.Add(1)
 					}
 				}()

@@ -25,7 +25,7 @@ var (
 type difference string
 
 const (
-	validity     difference = "A lock is valid for less than its expiry."
+	validity     difference = "A lock ends sooner than with redsync."
 	noRevival    difference = "`Extend` neither revives nor shortens a lock."
 	contexts     difference = "A context always ends the call."
 	certainty    difference = "A call returns as soon as its outcome is certain."
