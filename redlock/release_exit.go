@@ -1,12 +1,12 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
-	"github.com/redquorum/go-redlock/pool"
 )
 
 // deletionTimeout bounds the wait for a node that has granted a lock, and leaves the call below half a second.
@@ -15,8 +15,9 @@ const deletionTimeout = 450 * time.Millisecond
 // exitWaits is what a Locker remembers of [Lock.awaitDeletions].
 type exitWaits struct {
 	released atomic.Bool // A release has waited before.
-	// A node that has outlasted a wait delays nobody until this time. By then it is suspect, or has recovered.
-	skipUntil [lease.MaxNodes]atomic.Int64
+	// giveUpAt is when all callers stop waiting for a node, so that one which hangs costs them one
+	// deletionTimeout together. It is 0 if nobody has waited since a deletion was last written to it.
+	giveUpAt [lease.MaxNodes]atomic.Int64
 }
 
 // awaitDeletions lets the program of an adapter exit without Close. It waits until the deletion has
@@ -41,34 +42,33 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 		k.mu.Lock()
 	}
 	granted, inFlight := k.mayHaveKeysLocked()
-	await(granted|inFlight, restTimeout) // A grant that is in flight gets the moment that a goroutine needs to write.
-	await(granted, deletionTimeout-restTimeout)
-	if ctx.Err() != nil {
-		return
+	var end time.Duration
+	for node := range (granted & r.votedLocked(VotePending) &^ r.excused).All {
+		l.exits.giveUpAt[node].CompareAndSwap(0, int64(k.now+deletionTimeout))
+		at := cmp.Or(time.Duration(l.exits.giveUpAt[node].Load()), k.now+deletionTimeout)
+		end = max(end, at)
+		if at <= k.now {
+			granted &^= 1 << node
+		}
 	}
-	for node := range (r.votedLocked(VotePending) &^ r.excused).All {
-		l.exits.skipUntil[node].Store(int64(l.now() + l.config.Node.Timeout))
-	}
-	if needsReply {
-		r.excused = 0
+	await(granted|inFlight, restTimeout) // A connection with a grant in flight is not idle, so this is enough for it.
+	await(granted, end-l.now())
+	if needsReply && ctx.Err() == nil {
+		r.excused = 0 // To be written is not enough.
 		await(granted|inFlight, restTimeout)
 		l.exits.released.Store(true)
 	}
 }
 
-// mayHaveKeysLocked returns the healthy nodes that have granted the lock, and those whose grant may be in
-// flight. Any node may have granted a lock that another process has acquired.
+// mayHaveKeysLocked returns the nodes that have granted the lock, and those whose grant may be in flight. A
+// lost reply counts as a grant, and so does every node for a lock of which only the token was known.
 func (k *Lock) mayHaveKeysLocked() (granted, inFlight lease.Set) {
-	for node := range k.release.votedLocked(VotePending).All {
-		switch {
-		case k.routes[node].Stat().State == pool.Suspect, k.now < time.Duration(k.locker.exits.skipUntil[node].Load()):
-		case k.lease.Nodes[node].Had, k.attempt.op != lease.Acquire:
+	for node, n := range k.lease.Nodes {
+		if n.Had || n.Keys == lease.Late || k.attempt.op != lease.Acquire {
 			granted |= 1 << node
-		case lease.Set(k.attempt.sentTo.Load()).Has(node) && !k.attempt.spared.Has(node):
-			inFlight |= 1 << node
 		}
 	}
-	return granted, inFlight
+	return granted, lease.Set(k.attempt.sentTo.Load()) & k.attempt.votedLocked(VotePending)
 }
 
 // Track makes a request a poolhooks.Tracker. A deletion that is written arrives even if the process exits.
@@ -78,6 +78,7 @@ func (r *request) Track(node int, written bool) {
 	} else if k := r.lock; r.op == lease.Release && k.config.Compat.AwaitDeletions {
 		k.mu.Lock()
 		defer k.mu.Unlock()
+		k.locker.exits.giveUpAt[node].Store(0)
 		r.excused |= 1 << node
 		r.wakeLocked()
 	}

@@ -28,7 +28,7 @@ func follow(client *redis.Client) pool.MovedFunc {
 	}
 	return func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
 		if timeout := client.Options().ReadTimeout; timeout <= 0 || timeout > followTimeout {
-			q := question{client, server.RunID}
+			q := question{client: client, runID: server.RunID}
 			due, answered := context.WithTimeout(context.WithoutCancel(ctx), followTimeout)
 			defer answered()
 			if !q.begin(due) {
@@ -49,26 +49,30 @@ func follow(client *redis.Client) pool.MovedFunc {
 }
 
 // A question goes through a client without deadlines, and keeps one of its connections for as long as the
-// server hangs. So only one may be open about each server.
+// server hangs. So only one may be open about each server, and a repetition if the pool can spare it.
 type question struct {
-	client *redis.Client
-	runID  string
+	client   *redis.Client
+	runID    string
+	repeated bool // The first is overdue, perhaps only because its connection is dead.
 }
 
 // openQuestions maps each open [question] to a context that ends when it is answered or overdue. It is
 // global, because Lockers share clients, and the redsync adapter may call [Node] for each question.
 var openQuestions sync.Map
 
-// begin opens the question as soon as no equal one is open. It fails if that one is overdue.
-func (q question) begin(due context.Context) bool {
+// begin opens the question as soon as no equal one is open. It fails if all that may be open are overdue.
+func (q *question) begin(due context.Context) bool {
 	for {
-		open, found := openQuestions.LoadOrStore(q, due)
+		open, found := openQuestions.LoadOrStore(*q, due)
 		if !found {
 			return true
 		}
 		<-open.(context.Context).Done()
-		if still, _ := openQuestions.Load(q); still == open {
-			return false
+		if still, _ := openQuestions.Load(*q); still == open {
+			if q.repeated || q.client.Options().PoolSize < 8 {
+				return false
+			}
+			q.repeated = true
 		}
 	}
 }

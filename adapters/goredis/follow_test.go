@@ -68,7 +68,7 @@ func TestFollowingOnlyShortensTheTimeoutOfAClient(t *testing.T) {
 	}
 }
 
-func TestQuestionsKeepOneConnectionOfAClientWithoutDeadlines(t *testing.T) {
+func TestQuestionsKeepTwoConnectionsOfAClientWithoutDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := redlocktest.StartPiped(t, 1)
 		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -94,6 +94,6 @@ func TestQuestionsKeepOneConnectionOfAClientWithoutDeadlines(t *testing.T) {
 		require.EqualValues(t, 3, answers.Load(), "Lockers that share a client must each get an answer")
 		c.Node(0).Hang()
 		askThrice()
-		require.EqualValues(t, 1, client.PoolStats().TotalConns)
+		require.EqualValues(t, 2, client.PoolStats().TotalConns)
 	})
 }

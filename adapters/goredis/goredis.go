@@ -18,7 +18,8 @@
 // The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
 // For that it sends INFO through the client, up to twice a second while it uses locks. It shortens the
 // read timeout of that command to a second, unless the client has turned deadlines off with a timeout of -2.
-// A server that hangs then keeps one of the client's connections, and the client is not asked about it meanwhile.
+// A server that hangs then keeps up to two of the client's connections, or one if PoolSize is below 8.
+// While those hang, following can take 30 s.
 //
 // With [redlock.WithPrevious], pass the same plain failover client to both Lockers if its master is
 // in both lists. Two such clients count as two nodes, because they do not tell their addresses.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -118,6 +119,11 @@ func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 			require.Error(t, p.NewMutex("other").LockContext(ended))
 			unlock(t, m)
 		},
+		"after the reply to a grant was lost": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			unlock(t, p.holding(t, job))
+			time.AfterFunc(farTrip/2, c.Node(far).DropConnections)
+			unlock(t, p.holding(t, job))
+		},
 		"after a short deadline": func(t *testing.T, _ *redlocktest.Cluster, p program) {
 			other, m := p.holding(t, "other"), p.holding(t, job)
 			short, cancel := context.WithTimeout(t.Context(), farTrip/2)
@@ -222,18 +228,24 @@ func TestANodeThatWasNeverReachedDelaysNoUnlock(t *testing.T) {
 	})
 }
 
-func TestAHungNodeDelaysOnlyTheFirstUnlockOfTheLocksThatItHasGranted(t *testing.T) {
+func TestAHungNodeCostsAllLocksThatItHasGrantedHalfASecondTogether(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		p := startProgram(t, c)
-		mutexes := []*redsync.Mutex{p.holding(t, "a"), p.holding(t, "b"), p.holding(t, "c")}
+		mutexes := []*redsync.Mutex{p.holding(t, "a"), p.holding(t, "b"), p.holding(t, "c"), p.holding(t, "d")}
 		c.Node(far).Hang()
 		c.Node(far).DropConnections()
 		time.Sleep(time.Millisecond)
-		require.Less(t, timed(func() { unlock(t, mutexes[0]) }), 500*time.Millisecond)
+		began := time.Now()
+		var beside sync.WaitGroup
+		beside.Go(func() { unlock(t, mutexes[0]) })
 		for _, m := range mutexes[1:] {
-			time.Sleep(2 * time.Second)
-			require.Zero(t, timed(func() { unlock(t, m) }))
+			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			_, err := m.UnlockContext(ctx)
+			cancel()
+			require.NoError(t, err)
 		}
+		beside.Wait()
+		require.Less(t, time.Since(began), 500*time.Millisecond)
 	})
 }
 
