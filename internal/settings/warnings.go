@@ -46,7 +46,7 @@ func (r listReader) warnOfForeignNames(l *List) {
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		subject, isOurs := strings.CutPrefix(name, prefix)
-		if value = TrimStray(value); !isOurs || value == "" {
+		if value = TrimStray(value); !isOurs || value == "" || meantBy(name) != nil {
 			continue
 		}
 		warn := func(remedy string) { r.logs.Warnings.Warn("ignoring a variable; "+remedy, "variable", name) }

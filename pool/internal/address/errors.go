@@ -14,6 +14,8 @@ var (
 	setting = regexp.MustCompile(`(^|[,;])\w+=`)
 	// comment matches a # that begins no fragment of a URL.
 	comment = regexp.MustCompile(`(^|\s)#|#$`)
+	// variable matches the beginning of a placeholder, since a list is split at the spaces within one.
+	variable = regexp.MustCompile("\\B\\$|\\$[{(A-Z]|\\{\\{|^[%`]")
 	// repeatableEndpoint captures a host and port in a place where no password can be.
 	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]{1,255}:\d{1,5})(?:[/?#:,;][^@]*)?$`)
 )
@@ -34,7 +36,7 @@ func addressError(s string, refusal error) error {
 func likelyCause(s string, refusal error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
 	userInfo := rest[:max(strings.LastIndexByte(rest, '@'), 0)]
-	public, _, _ := strings.Cut(s[strings.LastIndexByte(s, '@')+1:], "password=") // A password may have any character.
+	public, _, _ := strings.Cut(s[strings.LastIndexByte(s, '@')+1:], "=") // A password or a parameter may have any character.
 	switch {
 	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
 		return errors.New("write a list with commas, without brackets and quotes")
@@ -44,7 +46,7 @@ func likelyCause(s string, refusal error) error {
 		return errors.New("contains a line break, perhaps at the end of the password")
 	case comment.MatchString(public), !isURL && strings.Contains(public, "#"):
 		return errors.New("seems to include a comment, which needs its own line")
-	case strings.ContainsAny(public, "$`{"), strings.HasPrefix(public, "%"):
+	case variable.MatchString(public), strings.Contains(rest, "?db=$"):
 		return errors.New("seems to include a variable that nothing has expanded")
 	case !isURL:
 		return causeWithoutScheme(s, refusal)
