@@ -30,7 +30,7 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	l, r := k.locker, k.release
-	// A cluster refuses a Locker's first release, until its side keys have a hash tag. So that one needs a reply.
+	// A Locker's first release needs a reply, because a server may refuse it until its side keys have a hash tag.
 	needsReply := k.ended != nil && !l.exits.released.Load()
 	if r == nil || r.isCompleteLocked() && !needsReply {
 		return
