@@ -26,16 +26,7 @@ func follow(client *redis.Client) pool.MovedFunc {
 	if o := client.Options(); min(o.ReadTimeout, o.WriteTimeout) >= 0 && (o.ReadTimeout == 0 || o.ReadTimeout > followTimeout) {
 		client = client.WithTimeout(followTimeout)
 	}
-	return func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
-		if timeout := client.Options().ReadTimeout; timeout <= 0 || timeout > followTimeout {
-			q := question{client: client, runID: server.RunID}
-			due, answered := context.WithTimeout(context.WithoutCancel(ctx), followTimeout)
-			defer answered()
-			if !q.begin(due) {
-				return false
-			}
-			defer openQuestions.Delete(q)
-		}
+	return rationed(client, func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
 		switch {
 		case server.Server != 0:
 			return differs(client.Info(ctx, "server").Val(), "run_id:", server.RunID)
@@ -45,35 +36,40 @@ func follow(client *redis.Client) pool.MovedFunc {
 			return differs(info, "laddr=", remote.String())
 		}
 		return false
-	}
+	})
 }
 
-// A question goes through a client without deadlines, and keeps one of its connections for as long as the
-// server hangs. So only one may be open about each server, and a repetition if the pool can spare it.
 type question struct {
-	client   *redis.Client
-	runID    string
-	repeated bool // The first is overdue, perhaps only because its connection is dead.
+	client     *redis.Client
+	runID      string
+	repetition int
 }
 
-// openQuestions maps each open [question] to a context that ends when it is answered or overdue. It is
+// openQuestions maps each open question to a context that ends when it is answered or overdue. It is
 // global, because Lockers share clients, and the redsync adapter may call [Node] for each question.
 var openQuestions sync.Map
 
-// begin opens the question as soon as no equal one is open. It fails if all that may be open are overdue.
-func (q *question) begin(due context.Context) bool {
-	for {
-		open, found := openQuestions.LoadOrStore(*q, due)
-		if !found {
-			return true
-		}
-		<-open.(context.Context).Done()
-		if still, _ := openQuestions.Load(*q); still == open {
-			if q.repeated || q.client.Options().PoolSize < 8 {
-				return false
+// rationed makes the questions about a server take turns if the client has no deadlines, since each keeps a
+// connection while that server hangs. A large pool allows one beside an overdue one, whose connection may be dead.
+func rationed(client *redis.Client, ask pool.MovedFunc) pool.MovedFunc {
+	if timeout := client.Options().ReadTimeout; timeout > 0 && timeout <= followTimeout {
+		return ask
+	}
+	return func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
+		due, answered := context.WithTimeout(context.WithoutCancel(ctx), followTimeout)
+		defer answered()
+		for q := (question{client, server.RunID, 0}); q.repetition <= min(1, client.Options().PoolSize/8); {
+			open, found := openQuestions.LoadOrStore(q, due)
+			if !found {
+				defer openQuestions.Delete(q)
+				return ask(ctx, server, remote)
 			}
-			q.repeated = true
+			<-open.(context.Context).Done()
+			if still, _ := openQuestions.Load(q); still == open {
+				q.repetition++
+			}
 		}
+		return false
 	}
 }
 
