@@ -1,8 +1,8 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +15,9 @@ const deletionTimeout = 450 * time.Millisecond
 // exitWaits is what a Locker remembers of [Lock.awaitDeletions].
 type exitWaits struct {
 	released atomic.Bool // A release has waited before.
-	// giveUpAt is when all callers stop waiting for a node, so that one which hangs costs them one
-	// deletionTimeout together. It is 0 if nobody has waited since a deletion was last written to it.
-	giveUpAt [lease.MaxNodes]atomic.Int64
+	// giveUpAt maps a server's pool to the time at which all callers stop waiting for it, so that one which
+	// hangs costs them one deletionTimeout together. Its next reply to a deletion removes the entry.
+	giveUpAt sync.Map
 }
 
 // awaitDeletions lets the program of an adapter exit without Close. It waits until the deletion has
@@ -44,10 +44,9 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	granted, inFlight := k.mayHaveKeysLocked()
 	var end time.Duration
 	for node := range (granted & r.votedLocked(VotePending) &^ r.excused).All {
-		l.exits.giveUpAt[node].CompareAndSwap(0, int64(k.now+deletionTimeout))
-		at := cmp.Or(time.Duration(l.exits.giveUpAt[node].Load()), k.now+deletionTimeout)
-		end = max(end, at)
-		if at <= k.now {
+		at, _ := l.exits.giveUpAt.LoadOrStore(l.nodes[node].Server(k.keys[0]), k.now+deletionTimeout)
+		end = max(end, at.(time.Duration))
+		if at.(time.Duration) <= k.now {
 			granted &^= 1 << node
 		}
 	}
@@ -78,7 +77,6 @@ func (r *request) Track(node int, written bool) {
 	} else if k := r.lock; r.op == lease.Release && k.config.Compat.AwaitDeletions {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		k.locker.exits.giveUpAt[node].Store(0)
 		r.excused |= 1 << node
 		r.wakeLocked()
 	}
