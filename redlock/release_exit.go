@@ -16,7 +16,7 @@ const deletionTimeout = 450 * time.Millisecond
 type exitWaits struct {
 	released atomic.Bool // A release has waited before.
 	// giveUpAt maps a server's pool to the time at which all callers stop waiting for it, so that one which
-	// hangs costs them one deletionTimeout together. Its next reply to a deletion removes the entry.
+	// hangs costs them one deletionTimeout together. The entry goes when that server executes a command again.
 	giveUpAt sync.Map
 }
 

@@ -104,6 +104,17 @@ func TestAProgramMayExitAsSoonAsUnlockOrAFailedTryReturns(t *testing.T) {
 			time.Sleep(time.Second)
 			unlock(t, p.holding(t, job))
 		},
+		"after the node has hung for longer than the cleanup lasts": func(t *testing.T, c *redlocktest.Cluster, p program) {
+			m := p.holding(t, job)
+			c.Node(far).Hang()
+			c.Node(far).DropConnections()
+			time.Sleep(time.Millisecond)
+			unlock(t, m)
+			time.Sleep(5 * time.Minute)
+			c.Node(far).Resume()
+			time.Sleep(2 * time.Second)
+			unlock(t, p.holding(t, job))
+		},
 		"with a release that is refused at first": func(t *testing.T, c *redlocktest.Cluster, p program) {
 			c.Node(far).SetReplyDelay(time.Millisecond)
 			m := p.NewMutex(job)
