@@ -65,12 +65,11 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	r.local = strings.NewReplacer("redis.example.com:6379", server.Addr())
 
 	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
-	require.NoError(t, replica.Kill()) // The sample shows a server without replicas.
-	sample := r.local.Replace(readRecipe(t, "Verifying a setup").blocks[""][0])
+	require.NoError(t, replica.Kill()) // "Verifying a setup" also holds without replicas.
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		printed, err := r.shell("redlock check")
 		require.NoError(c, err, printed)
-		assert.Equal(c, shapeOf(sample), shapeOf(printed))
+		assert.Regexp(c, `0 errors, 0 warnings, 0 infos(?s:.*)loss of a server +no\n(  one holder at a time .* yes\n){4}assumes `, printed)
 	}, eventually, time.Second)
 
 	byDNS := readRecipe(t, "A failover by DNS")
