@@ -9,10 +9,11 @@ import (
 )
 
 // AboutVariables returns the notes that check and the status page show above the advised variables,
-// which are lines for a shell.
+// which are lines for a shell. Scripts pick those lines by the word "export", so no note may have it.
 func AboutVariables(variables string) []string {
 	notes := []string{
-		`in an environment file, leave out "export" and any quotes, or the service may lock without its key prefix and guard`,
+		"in an environment file, write only NAME=value, without the first word and any quotes, " +
+			"or the service may lock without its key prefix and guard",
 	}
 	_, rest, _ := strings.Cut(variables, "export "+settings.Variable(settings.OutageTolerance)+"=")
 	value, _, _ := strings.Cut(rest, "\n")
