@@ -50,21 +50,19 @@ func (p *Poll) count() (c count) {
 	return c
 }
 
-// isOutsider reports whether a Sentinel has not joined the group yet: it is not informed, and no informed
-// witness has it among its peers. It counts as if it had not answered, which any Sentinel may fail to do.
-func (p *Poll) isOutsider(r Report) (outsider bool) {
-	if r.Informed() || r.ID == "" {
+// isOutsider reports whether a Sentinel is not informed, and knows no majority of the group that an
+// informed one shows. It may have lost its file, and then names the master of its first configuration.
+// It counts as if it had not answered, which any Sentinel may fail to do.
+func (p *Poll) isOutsider(r Report) bool {
+	if r.Err != nil || r.Informed() {
 		return false
 	}
 	for _, witness := range p.answers {
-		if witness.Informed() && len(witness.Peers) > 0 {
-			if slices.ContainsFunc(witness.Peers, func(peer Peer) bool { return peer.ID == r.ID }) {
-				return false
-			}
-			outsider = true
+		if witness.Informed() && 1+r.Others <= (1+witness.Others)/2 {
+			return true
 		}
 	}
-	return outsider
+	return false
 }
 
 // voterOf is the same for all addresses of a Sentinel, if that tells who it is.
@@ -158,6 +156,8 @@ func (p *Poll) advice(c count) string {
 		return " (they show different config epochs for it)"
 	case c.needed > c.size/2+1:
 		return " (they know fewer Sentinels than their quorum)"
+	case slices.ContainsFunc(slices.Collect(maps.Values(p.answers)), p.isOutsider):
+		return " (a Sentinel that is new, reset or has lost its file has no vote until it finds the others)"
 	case c.size > len(p.asked):
 		return " (list all Sentinels in the URL, or allow SENTINEL SENTINELS)"
 	case c.size > len(p.group.listed):

@@ -16,8 +16,9 @@
 //   - One vote. A Sentinel has one vote under all its addresses. At an announced address it must
 //     show the id under which it was announced.
 //   - Reset. A Sentinel that knows fewer Sentinels than its quorum has forgotten some. If only such
-//     witnesses have answered, the votes must reach that quorum, too. If the other witnesses do not
-//     know it either, it is not in the group yet.
+//     witnesses have answered, the votes must reach that quorum, too. Beside a better informed witness,
+//     it has no vote until it knows its quorum or a majority of the group. It may have lost its
+//     file, and it learns of a failover from the same messages that introduce its peers.
 //   - URL first. Sentinels from earlier polls are asked only if no listed one answers that knows
 //     its group, so that a group which was set up anew is followed.
 //   - Identity. Two Sentinels name the same server if they give the same address or the same run id.
