@@ -61,6 +61,9 @@ func (n *server) trustsAddress() bool {
 	return showsInfo(n) && n.guarded() && n.crew.Failover == survey.Unseen
 }
 
+// bypassesSentinels reports whether Sentinels watch the server without the Locker asking them.
+func (n *server) bypassesSentinels() bool { return n.Watchers > 0 && n.crew.Failover == survey.Unseen }
+
 func (n *server) failoverDelay() time.Duration {
 	return cmp.Or(n.config.Node.FailoverDelay, connpolicy.DefaultDelay)
 }

@@ -19,6 +19,9 @@ import (
 
 var errHangsUp = errors.New("the server hangs up when asked about itself, as some proxies do")
 
+// helloChannel is the channel to which a Sentinel subscribes on each server that it watches.
+const helloChannel = "__sentinel__:hello"
+
 // A question is a command, and what to note of its reply.
 type question struct {
 	command string
@@ -41,12 +44,17 @@ func (s subject) questions(channel string) []question {
 		}}
 	}
 	noteChannels := func(r pool.Reply) { s.Failed.Channels = cmp.Or(s.Failed.Channels, r.Err) }
+	noteWatchers := func(r pool.Reply) {
+		subscribers, _ := redis.Int64Map(r.Value, r.Err) // noteChannels reports a refusal of PUBSUB.
+		s.Watchers = subscribers[helloChannel]
+	}
 	return []question{
 		{"INFO", noteInfo},
 		setting("appendfsync", &s.Settings.AppendFsync),
 		setting("no-appendfsync-on-rewrite", &s.Settings.NoAppendFsyncOnRewrite),
 		{"PUBLISH " + channel + " check", noteChannels},
 		{"PUBSUB NUMSUB " + channel, noteChannels},
+		{"PUBSUB NUMSUB " + helloChannel, noteWatchers},
 		{"SUBSCRIBE " + channel, noteChannels},
 	}
 }
