@@ -37,7 +37,7 @@ func TestTheManualLeadsFromSetNXThroughAFailoverToThreeServers(t *testing.T) {
 	report, err := f.shell(nodes + "redlock check")
 	require.NoError(t, err, report)
 	advised := nodes + strings.Join(regexp.MustCompile(`(?m)^export .*\n`).FindAllString(report, -1), "")
-	f.awaitOutput(f.snippet("docs/migrating.md", "redlock check"), "0 errors, 0 warnings")
+	f.awaitOutput(f.snippet("docs/migrating.md", "redis://"), "0 errors, 0 warnings")
 	program := f.build("new", f.snippet("README.md", "NewWithPools"))
 	f.handOver("", "OLD=1 "+program)
 	f.handOver("", program)
