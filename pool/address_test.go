@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -138,7 +139,7 @@ func FuzzParseAddress(f *testing.F) {
 	for _, s := range []string{
 		"localhost:6379", "[::1]:6379", "redis://bob:sesame-open@host:1/2", "rediss://sesame-open@[fe80::1%25eth0]",
 		"unix://:sesame-open@/run/r.sock?db=1", "redis://bob:sesame/open@host", "unix:////x", "redis://ho%20st",
-		"rediss://[fe80::1%25é]", "redis://x@[::1%25é]", "rediss://é",
+		"rediss://[fe80::1%25é]", "redis://x@[::1%25é]", "rediss://é", "unix:///r.sock A=b",
 	} {
 		f.Add(s)
 	}
@@ -150,6 +151,9 @@ func FuzzParseAddress(f *testing.F) {
 		name := a.String()
 		again, err := pool.ParseAddress(name)
 		require.NoError(t, err, name)
+		if a.Network == "unix" {
+			a.Endpoint = secret.WithoutAssignment(a.Endpoint)
+		}
 		assert.Equal(t, a.Endpoint, again.Endpoint)
 		assert.Equal(t, a.Network, again.Network)
 		assert.Equal(t, a.Database, again.Database)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
@@ -104,7 +105,7 @@ func (s *Source) Lists(ctx context.Context, c *config.Locker, logs Logs) (curren
 func (s *Source) contradiction(c *config.Locker) error {
 	const remedy = "all clients must agree, so remove one of the two"
 	if s.Has(KeyPrefix) && s.Text(KeyPrefix) != c.KeyPrefix {
-		return fmt.Errorf("WithKeyPrefix(%.40q) contradicts %s; %s", c.KeyPrefix, Variable(KeyPrefix), remedy)
+		return fmt.Errorf("WithKeyPrefix(%.40q) contradicts %s; %s", secret.WithoutAssignment(c.KeyPrefix), Variable(KeyPrefix), remedy)
 	}
 	for _, g := range guardFields(&c.Node) {
 		if s.Has(g.name) && s.Duration(g.name) != *g.value {

@@ -51,6 +51,11 @@ func TestThePasswordInTheEnvironmentServesAddressesWithoutOne(t *testing.T) {
 	assert.Empty(t, loginOf(t, list))
 }
 
+func TestAPasswordBehindTheServerNameDoesNotReachTLS(t *testing.T) {
+	list, _ := listsOf(t, pool.Config{}, map[string]string{Nodes: "a:1", TLSServerName: "redis REDLOCK_PASSWORD=sesame"})
+	assert.Equal(t, "redis REDLOCK_PASSWORD=…", list.Node.TLS.ServerName)
+}
+
 func TestOptionsForCredentialsAndTLSPrevailExceptOverThoseOfThePreviousList(t *testing.T) {
 	options := pool.Config{
 		Credentials: func(context.Context) (string, string, error) { return "code", "token", nil },

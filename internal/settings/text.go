@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/redquorum/go-redlock/internal/base/secret"
 )
 
 // IsBareNumber reports whether a duration lacks its unit.
@@ -67,7 +69,8 @@ func exceedsAPrefix(value string) bool { return regexp.MustCompile(`\s|\W#|^=`).
 // an error or a warning.
 func IsPlainPrefix(prefix string) bool {
 	hidden := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
-	return prefix == TrimStray(prefix) && !strings.ContainsFunc(prefix, hidden) && !LooksUnexpanded(prefix) && !exceedsAPrefix(prefix)
+	return prefix == TrimStray(prefix) && !strings.ContainsFunc(prefix, hidden) && !LooksUnexpanded(prefix) &&
+		!exceedsAPrefix(prefix) && prefix == secret.WithoutAssignment(prefix)
 }
 
 // WithinTypos reports whether at most n typos turn a into b. A typo adds, drops or replaces a byte,

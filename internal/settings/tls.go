@@ -9,12 +9,16 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/redquorum/go-redlock/internal/base/secret"
 )
 
 // tlsConfig returns nil unless a setting asks for more than rediss:// does.
 func (r listReader) tlsConfig(ctx context.Context) (*tls.Config, error) {
 	ca, cert, key := r.value(TLSCA), r.value(TLSCert), r.value(TLSKey)
-	name, insecure := strings.TrimSpace(r.value(TLSServerName)), r.isOn(r.name(TLSInsecure))
+	// No certificate is for a name with an assignment, but errors and the TLS greeting would show that.
+	name := secret.WithoutAssignment(strings.TrimSpace(r.value(TLSServerName)))
+	insecure := r.isOn(r.name(TLSInsecure))
 	switch {
 	case cmp.Or(ca, cert, key, name) == "" && !insecure:
 		return nil, nil //nolint:nilnil // no configuration is a valid one

@@ -3,7 +3,9 @@ package secret
 
 import (
 	"errors"
+	"net"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
@@ -25,11 +27,25 @@ func (t Text) Reveal() string {
 	return t()
 }
 
+// WithoutAssignment returns a setting's value as it may be shown. Crontabs and environment files keep
+// a second assignment on a line as part of the first value, as in "lock: REDLOCK_PASSWORD=sesame".
+// Everything after its equals sign is left out.
+func WithoutAssignment(value string) string {
+	if !strings.Contains(value, "=") { // Most values must not cost a regular expression.
+		return value
+	}
+	found := regexp.MustCompile(`(\s|REDLOCK_|PASSWORD)\w*\s*=`).FindStringIndex(value)
+	if found == nil {
+		return value
+	}
+	return value[:found[1]] + "…"
+}
+
 // Cleaned returns the error of a node, or of dialling it, without secrets.
 //
 // A server repeats the arguments of an unknown command: "ERR unknown command 'AUTH', with
 // args beginning with: 'the password'". Only the name of the command is kept. Errors about a URL
-// repeat it.
+// repeat it, and those about a socket repeat its path.
 func Cleaned(err error) error {
 	if err == nil {
 		return nil // the usual case, and errors.As would allocate
@@ -51,5 +67,19 @@ func Cleaned(err error) error {
 	case errors.As(err, &parsing) && parsing.Op == "parse", strings.Contains(text, "invalid redis URL"):
 		return errors.New("address is not a URL")
 	}
-	return err
+	return withoutAssignmentInPath(err)
+}
+
+func withoutAssignmentInPath(err error) error {
+	var failed *net.OpError
+	if !errors.As(err, &failed) {
+		return err
+	}
+	socket, ok := failed.Addr.(*net.UnixAddr)
+	if !ok || WithoutAssignment(socket.String()) == socket.String() {
+		return err
+	}
+	cleaned := *failed
+	cleaned.Addr = &net.UnixAddr{Net: socket.Net, Name: WithoutAssignment(socket.Name)}
+	return &cleaned
 }

@@ -64,3 +64,16 @@ func TestAnErrorRepeatsNoURL(t *testing.T) {
 	other := errors.New("other")
 	assert.Equal(t, other, secret.Cleaned(other))
 }
+
+func TestOnlyASecondAssignmentIsHidden(t *testing.T) {
+	for value, shown := range map[string]string{
+		"lock:":                           "lock:",
+		"env=prod,team=a:":                "env=prod,team=a:",
+		"env=prod: PW=a b=c":              "env=prod: PW=…",
+		"lock:\tPW = sesame":              "lock:\tPW =…",
+		"lock:;DB_PASSWORD=sesame":        "lock:;DB_PASSWORD=…",
+		"lock:REDLOCK_NODES=redis://:a@h": "lock:REDLOCK_NODES=…",
+	} {
+		assert.Equal(t, shown, secret.WithoutAssignment(value))
+	}
+}
