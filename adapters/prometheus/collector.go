@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -52,8 +53,14 @@ func New(locker string, opts ...Option) *Collector {
 }
 
 // Track makes the Collector ask l, the Locker that it observes, for what no event
-// tells: [redlock.Locker.CleanupsPending], and which nodes are in which list during a move.
-func (c *Collector) Track(l *redlock.Locker) { c.locker.Store(l) }
+// tells: [redlock.Locker.CleanupsPending], which nodes are in which list during a move, and why a
+// node could not vote in an attempt that has ended without it.
+func (c *Collector) Track(l *redlock.Locker) {
+	c.locker.Store(l)
+	if l != nil {
+		compat.OnLateObstacle(l, c.nodes.failedLate)
+	}
+}
 
 // Observe counts an event.
 func (c *Collector) Observe(_ context.Context, e redlock.Event) {

@@ -50,7 +50,13 @@
 // redlock_quorum_margin after the first operation.
 //
 // The margin counts a node while it is up, not in quarantine, and has not replied to an
-// attempt with an error of its own (READONLY, OOM and the like) in the last five minutes.
+// attempt with an error of its own (READONLY, OOM and the like) in the last five minutes. It also
+// leaves out for that time a node that a guard could not verify for an attempt, as after a change of
+// the password. A vote that comes before the end of a later attempt brings the node back at once.
+//
+// With [Collector.Track], the margin and redlock_node_errors_total also have those errors if they come
+// after the end of their attempt, whose vote then counts as pending. Without it, they can miss one
+// failing node of several.
 //
 // With [redlock.WithPrevious], redlock_quorum_margin and redlock_nodes describe the list that has the
 // smaller margin. That needs [Collector.Track]: without it both lists count as one, and the margin

@@ -1,6 +1,7 @@
 package redlockprom
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -75,8 +77,12 @@ var codes = []struct {
 }
 
 // disables reports whether a node that replies with this error grants no lock at all. WRONGTYPE is about one
-// name. Failures of the connection are left out, because [redlock.NodeChanged] reports them.
+// name. Failures of the connection are left out, because [redlock.NodeChanged] reports them. It does not
+// report a guard that cannot verify its server, since the connection in use stays open.
 func disables(err error) bool {
+	if compat.WhyUnverified(err) != nil {
+		return true
+	}
 	k := kindOf(err)
 	return k >= kindReadonly && k <= kindAnswer && k != kindWrongType && !aboutOneLock.MatchString(err.Error())
 }
@@ -86,6 +92,7 @@ var aboutOneLock = regexp.MustCompile(`\b(ASK|TRYAGAIN|CROSSSLOT|non local|a slo
 
 // kindOf sorts the cause of a vote.
 func kindOf(err error) kind {
+	err = cmp.Or(compat.WhyUnverified(err), err)
 	var answer redis.Error
 	var network net.Error
 	switch {

@@ -86,6 +86,13 @@ func (n *nodes) attempted(votes []redlock.NodeError) {
 	}
 }
 
+// failedLate counts the cause of a vote that had not failed yet when its attempt ended.
+func (n *nodes) failedLate(name string, err error) {
+	node := n.get(name)
+	node.errors[kindOf(err)].Inc()
+	node.tested(&redlock.NodeError{Vote: redlock.VoteFailed, Err: err}, n.now())
+}
+
 // voted counts votes. Each event about votes has one of every node.
 func (n *nodes) voted(votes []redlock.NodeError) {
 	n.size.Store(int32(len(votes)))

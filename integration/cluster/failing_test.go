@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"bytes"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
@@ -107,4 +110,21 @@ func TestTheFirstAttemptGetsPastFailedMembersOfTheURL(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, k.Release(t.Context()))
 	}
+}
+
+func TestAFullShardIsLoggedOnceWhileTheOthersGrantLocks(t *testing.T) {
+	t.Parallel()
+	c := start(t, 0)
+	var log bytes.Buffer
+	l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	require.NoError(t, err)
+	defer l.Close()
+	do(t, c.Shards[0].Master, "CONFIG", "SET", "maxmemory", 1)
+	for i := range 3 {
+		_, err := l.TryAcquire(t.Context(), nameIn(slotOn(0, i), "refused"))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.NoError(t, hold(t, l, nameIn(slotOn(1, i), "granted")).Release(t.Context()))
+	}
+	require.NoError(t, l.Close())
+	assert.Regexp(t, `^.*cannot vote.*OOM.*\n$`, log.String())
 }

@@ -1,0 +1,82 @@
+package redlock_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+const (
+	fullMemory = "OOM command not allowed"
+	votesAgain = `.*level=INFO msg="node votes again".*\n`
+)
+
+func cannotVote(cause string) string { return `.*level=WARN .*cannot vote.*` + cause + `.*\n` }
+
+// logOf returns what a Locker on one node logs during a scene.
+func logOf(t *testing.T, scene func(*testing.T, *redlock.Locker, *redlocktest.Node)) string {
+	t.Helper()
+	var log bytes.Buffer
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		scene(t, l, c.Node(0))
+		require.NoError(t, l.Close())
+	})
+	return log.String()
+}
+
+func tryEachSecond(ctx context.Context, l *redlock.Locker, times int) {
+	for range times {
+		if k, err := l.TryAcquire(ctx, "other"); err == nil {
+			_ = k.Release(ctx)
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func TestAnObstacleIsLoggedOnceForEachCauseWhileRenewalsPassIt(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		acquired(t, l, job, redlock.WithAutoRenew(true))
+		for _, reply := range []string{"WRONGTYPE is about one name", fullMemory, "NOPERM no SET"} {
+			n.SetError(reply, "SET")
+			tryEachSecond(t.Context(), l, 25)
+		}
+		n.SetError("")
+		tryEachSecond(t.Context(), l, 2)
+	})
+	assert.Regexp(t, "^"+cannotVote("OOM")+cannotVote("NOPERM")+votesAgain+"$", log)
+}
+
+func TestAProcessThatOnlyRenewsLogsAnObstacleAndItsEnd(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		acquired(t, l, job, redlock.WithAutoRenew(true))
+		n.SetError("MISCONF the disk is full", "PEXPIRE")
+		time.Sleep(redlock.DefaultTTL / 2)
+		n.SetError("")
+		time.Sleep(redlock.DefaultTTL)
+	})
+	assert.Regexp(t, "^"+cannotVote("MISCONF")+votesAgain+"$", log)
+}
+
+func TestAFlappingServerIsLoggedOnceInTenSeconds(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		for range 15 {
+			n.SetError(fullMemory, "SET")
+			tryEachSecond(t.Context(), l, 1)
+			n.SetError("")
+			tryEachSecond(t.Context(), l, 1)
+		}
+	})
+	assert.Regexp(t, "^"+strings.Repeat(cannotVote("OOM")+votesAgain, 3)+"$", log)
+}
