@@ -76,12 +76,14 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 		passes    bool
 		summary   string // is in the text of check
 	}{
-		"a guarded server":     {variables: guard, passes: true},
-		"no guard":             {},
-		"eviction":             {variables: guard, settings: []string{"maxmemory 1gb", "maxmemory-policy volatile-lru"}},
-		"a wrong variable":     {variables: "REDLOCK_FAILOVER_GUARD=soon "},
-		"no INFO":              {denied: "info", summary: "the setup could not be judged"},
-		"a release that fails": {settings: []string{"rename-command DEL REMOVE", "appendonly yes", "appendfsync always"}, summary: "a command is renamed"},
+		"a guarded server":      {variables: guard, passes: true},
+		"no guard":              {},
+		"eviction":              {variables: guard, settings: []string{"maxmemory 1gb", "maxmemory-policy volatile-lru"}},
+		"a wrong variable":      {variables: "REDLOCK_FAILOVER_GUARD=soon "},
+		"a malformed TTL":       {variables: guard + "REDLOCK_TTL=10 ", summary: "correct REDLOCK_TTL"},
+		"a TTL above the guard": {variables: guard + "REDLOCK_TTL=11s "},
+		"no INFO":               {denied: "info", summary: "the setup could not be judged"},
+		"a release that fails":  {settings: []string{"rename-command DEL REMOVE", "appendonly yes", "appendfsync always"}, summary: "a command is renamed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server, err := servers.For(t).Server(test.settings...)

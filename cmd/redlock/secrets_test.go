@@ -68,3 +68,36 @@ func TestAMisquotedAddressIsNotRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestAPasswordThatIsPartOfAnotherValueIsNotShown(t *testing.T) {
+	const assignment = " REDLOCK_PASSWORD=hunter2"
+	c := redlocktest.Start(t, 3)
+	first, second := c.Node(0).Addr(), c.Node(1).Addr()
+	c.Node(2).SetError("NOPERM no such keys", "SET")
+	for _, test := range []struct {
+		env   []string
+		locks bool
+	}{
+		{[]string{"REDLOCK_NODES=" + first + "," + second + ",unix:///missing.sock" + assignment}, true},
+		{[]string{"REDLOCK_NODES=" + first, "REDLOCK_PREVIOUS_NODES=" + second, "REDLOCK_KEY_PREFIX=lock:" + assignment}, true},
+		{[]string{"REDLOCK_NODES=" + c.Node(2).Addr(), "REDLOCK_FAILOVER_GUARD=10s", "REDLOCK_KEY_PREFIX=lock:" + assignment}, false},
+	} {
+		env := append(test.env, "REDLOCK_NODE_TIMEOUT=10s")
+		_, report, warnings := program(t.Context(), env, "check")
+		status, _, log := program(t.Context(), env, "run", "-v", "--try", "--min-hold", "10s", "job", "--", "true")
+		assert.Equal(t, test.locks, status == 0, log)
+		assert.Contains(t, report, "REDLOCK_PASSWORD=…")
+		assert.NotContains(t, report+warnings+log, "hunter2")
+		if strings.Contains(report, "previous list") {
+			assert.Contains(t, c.Node(0).Keys(), "lock:"+assignment+"job", "other clients with that line use this key")
+		}
+	}
+}
+
+func TestCheckFindsAMalformedTTLButKeepsItsStatus(t *testing.T) {
+	env := []string{"REDLOCK_NODES=" + redlocktest.Start(t, 1).Node(0).Addr(), "REDLOCK_NODE_TIMEOUT=10s", "REDLOCK_TTL=30s REDLOCK_PASSWORD=hunter2"}
+	status, report, _ := program(t.Context(), env, "check", "--json")
+	assert.Zero(t, status)
+	assert.Contains(t, report, `"what":"ttl"`)
+	assert.NotContains(t, report, "hunter2")
+}

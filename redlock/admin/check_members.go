@@ -19,7 +19,8 @@ type crew struct {
 	guarded    bool
 	hasPeers   bool          // its list has other nodes
 	longestTTL time.Duration // that the guards allow; 0 without a guard
-	members    []Member      // one for each entry
+	margin     guardMargin
+	members    []Member // one for each entry
 }
 
 func newCrew(name string, r survey.Roster, guarded bool) *crew {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/decide/outage"
+	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // These rules hold the clients' settings against each other, and against the time that a failover takes.
@@ -36,8 +38,36 @@ func longestTTL(c *config.Locker) time.Duration {
 	return min(c.Lock.TTL, cmp.Or(guard, c.Lock.TTL))
 }
 
+// A guardMargin is by how much the failover guard exceeds the TTL, as far as a second failover needs
+// that. Advice that raises the TTL must keep it.
+type guardMargin time.Duration
+
+func guardMarginOf(c *config.Locker) guardMargin {
+	if c.Lock.Origins.TTL == config.FromDefault {
+		return 0
+	}
+	enough := refusal.RoundUp(connpolicy.Pause(0, c.Node.FailoverDelay))
+	return guardMargin(min(max(c.Node.FailoverGuard-c.Lock.TTL, 0), enough))
+}
+
+// reminder returns the end of a fix that raises the TTL.
+func (m guardMargin) reminder() string {
+	if m == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; keep the failover guard %v above the TTL, which is its margin for a second failover", time.Duration(m))
+}
+
 func ttlFinding(servers []*server) Finding {
 	c := servers[0].config
+	if c.WrongTTL != nil {
+		return Finding{
+			Level: LevelInfo, Kind: FindingDegraded, What: "ttl",
+			Seen:      c.WrongTTL.Error(),
+			Endangers: "availability: NewFromEnv fails, and so does redlock run without --ttl",
+			Fix:       "correct REDLOCK_TTL",
+		}
+	}
 	guard := shortestGuard(c)
 	if c.Lock.Origins.TTL == config.FromDefault || guard == 0 || c.Lock.TTL <= guard {
 		return Finding{}
@@ -61,7 +91,8 @@ func heldLocksFinding(servers []*server) Finding {
 		Seen: fmt.Sprintf("a failover can take %v, but with a TTL of at most %v a held lock survives an outage of %v",
 			failover.known, ttl, outage.Survived(ttl)),
 		Endangers: "held locks: they can expire during a failover",
-		Fix:       inSafeOrder + " to raise WithTTL (REDLOCK_TTL) and any shorter guard to " + spellTTL(outage.TTLToSurvive(failover.allowed)).shell,
+		Fix: inSafeOrder + " to raise WithTTL (REDLOCK_TTL) and any shorter guard to " +
+			spellTTL(outage.TTLToSurvive(failover.allowed)).shell + guardMarginOf(servers[0].config).reminder(),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/outage"
 	"github.com/redquorum/go-redlock/internal/refusal"
@@ -45,13 +46,10 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 	c, failover := servers[0].config, failoverOf(servers)
 	s := currentSettings(c)
 	if failover.guessed || failover.outlastsHolder(s.ttl) || failover.outlastsWaiter(s.tolerance) {
-		failover.known = failover.allowed // Values that change together must allow for the same failover.
+		s.allowFor(failover)
 	}
-	if failover.outlastsHolder(s.ttl) {
-		s.ttl = outage.TTLToSurvive(failover.allowed)
-	}
-	if failover.outlastsWaiter(s.tolerance) {
-		s.tolerance = outage.ToleranceFor(failover.allowed)
+	if margin := guardMarginOf(c); margin > 0 {
+		s.failoverGuard = max(s.failoverGuard, s.ttl+time.Duration(margin))
 	}
 	longestLock := max(s.ttl, c.Lock.MinHold)
 	cover := func(length time.Duration) time.Duration {
@@ -64,7 +62,7 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 	if s.failoverGuard > 0 || added == failoverGuard {
 		s.failoverGuard = cover(cmp.Or(s.failoverGuard, c.Node.RestartGuard))
 		if slices.ContainsFunc(servers, (*server).needsTag) {
-			s.keyPrefix = slots.WithTag(s.keyPrefix)
+			s.keyPrefix = slots.WithTag(secret.WithoutAssignment(s.keyPrefix))
 		}
 	}
 	if s.restartGuard > 0 || added == restartGuard {
@@ -76,6 +74,16 @@ func advisedSettings(servers []*server, added guard) sharedSettings {
 		s.waitForGuard = true
 	}
 	return s
+}
+
+// allowFor raises the TTL and the tolerance together, so that both outlast the same failover.
+func (s *sharedSettings) allowFor(failover failoverTime) {
+	if outage.Survived(s.ttl) < failover.allowed {
+		s.ttl = outage.TTLToSurvive(failover.allowed)
+	}
+	if failover.stopsAll && outage.Outwaited(s.tolerance) < failover.allowed {
+		s.tolerance = outage.ToleranceFor(failover.allowed)
+	}
 }
 
 // showsWhichGuardWorks holds for a server that belongs in its list, and that only a guard keeps from

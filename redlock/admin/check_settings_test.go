@@ -68,6 +68,8 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 		{1, unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=2s", ""},
 		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m", "FAILOVER_GUARD=90s FAILOVER_DELAY=20s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, unchanged, "FAILOVER_GUARD=1m FAILOVER_DELAY=20s TTL=1m OUTAGE_TOLERANCE=25s", ""},
+		{1, unchanged, "FAILOVER_GUARD=54s FAILOVER_DELAY=20s TTL=30s", "FAILOVER_GUARD=114s FAILOVER_DELAY=20s TTL=90s OUTAGE_TOLERANCE=40s"},
+		{1, defaultSentinels, "FAILOVER_GUARD=1m TTL=30s", "FAILOVER_GUARD=94s TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, withReplica, "", "FAILOVER_GUARD=30s TTL=30s OUTAGE_TOLERANCE=15s"},
 		{1, withReplica, "TTL=1m", "FAILOVER_GUARD=60s TTL=60s OUTAGE_TOLERANCE=15s"},
 		{1, withReplica, "FAILOVER_GUARD=10s", ""},
@@ -91,6 +93,11 @@ func TestCheckAdvisesCompleteVariablesOnce(t *testing.T) {
 			assert.Empty(t, listFindings(servers), "after %s", got)
 		}
 	}
+}
+
+func TestAFixThatRaisesTheTTLKeepsTheMarginOfTheGuard(t *testing.T) {
+	assert.Contains(t, serversWith(t, 1, "FAILOVER_GUARD=34s TTL=30s", defaultSentinels)[0].crew.delayFinding().Fix, "4s above")
+	assert.Contains(t, heldLocksFinding(serversWith(t, 1, "FAILOVER_GUARD=54s FAILOVER_DELAY=20s TTL=30s")).Fix, "24s above")
 }
 
 func TestAllAdviceForAMasterWithAReplicaAgrees(t *testing.T) {
@@ -163,7 +170,7 @@ func TestCheckRefutesOnlyTheSettingsThatItWasGiven(t *testing.T) {
 	}{
 		{unchanged, "FAILOVER_GUARD=10s TTL=11s", `info: ttl: .* 11s .* 10s.*#setting-up-nodes.*`},
 		{unchanged, "FAILOVER_GUARD=10s FAILOVER_DELAY=20s", `info: failover: .* 20s.* 10s.* 3s.*#setting-up-nodes.* to 90s`},
-		{quickSentinels, "FAILOVER_GUARD=20s TTL=10s", `info: failover: .* 6.5s.* to 20s`},
+		{quickSentinels, "FAILOVER_GUARD=20s TTL=10s", `info: failover: .* 6.5s.* to 20s; keep .* 4s above the TTL.*`},
 		{quickSentinels, "FAILOVER_GUARD=10s TTL=10s", ``}, // delayFinding warns of that.
 		{quickSentinels, "FAILOVER_GUARD=20s OUTAGE_TOLERANCE=8s", `info: tolerance: .* 6.5s.* 8s.* to 15s`},
 		{defaultSentinels, "FAILOVER_GUARD=90s", ``},

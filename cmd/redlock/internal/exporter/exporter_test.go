@@ -98,6 +98,7 @@ func TestTheMetricsAreThoseThatTheDashboardAndTheAlertsUse(t *testing.T) {
 		found := report(reached, evicts)
 		found.Members, found.Verdict = members, verdict
 		found.Findings = append(found.Findings, admin.Finding{Node: "redis3:6379", What: "holders", Level: admin.LevelError, Kind: admin.FindingUnsafe})
+		found.Findings = append(found.Findings, admin.Finding{Node: "redis3:6379", What: "ttl", Level: admin.LevelInfo, Kind: admin.FindingDegraded})
 		b.Examine(found)
 		for i, name := range append([]string{"invoices:1", "invoices:2", "nightly"}, hostile...) {
 			n := held(admin.NoticeAcquired, name, "db1", 5)

@@ -38,3 +38,34 @@ func FailoverRemark(v *admin.Verdict, findings []admin.Finding) string {
 	}
 	return ""
 }
+
+// objections returns a sentence for each reason why the manual's line for deployments fails, apart
+// from errors and from [Unjudged].
+func objections(v *admin.Verdict, findings []admin.Finding) (sentences []string) {
+	if slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.What == "ttl" }) {
+		sentences = append(sentences, "Clients that keep the given TTL get no lock: see the findings.")
+	}
+	if slices.Contains([]admin.Survival{v.Restart, v.Failover, v.FullMemory}, admin.SurvivalNo) {
+		sentences = append(sentences, "An accident can give a lock two holders: see the accidents.")
+	}
+	if slices.ContainsFunc(findings, bypassesSentinels) {
+		sentences = append(sentences, "A failover can give a lock two holders unless clients use the Sentinels' URL: see the findings.")
+	}
+	return sentences
+}
+
+// Readiness says whether the move of a report can go on. The sentences may quote a server.
+func Readiness(r *admin.Report) (level admin.Level, sentences []string) {
+	const ready = "the new list is ready to be used alone, once no client has only the previous list"
+	// To leave a cache is a reason to move, and the move does not make eviction worse.
+	obstacle := func(f admin.Finding) bool { return f.Level == admin.LevelError && f.What != "eviction" }
+	switch {
+	case !r.Move.Ready:
+		return admin.LevelWarning, []string{"the new list is not ready: " + r.Move.Reason}
+	case slices.ContainsFunc(r.Findings, obstacle):
+		return admin.LevelWarning, []string{"the new list has no errors, but the previous one has; a lock needs both during the move"}
+	case r.Worst() == admin.LevelError:
+		return admin.LevelOK, []string{"the previous list can evict locks, as before the move; keep the move short", ready}
+	}
+	return admin.LevelOK, []string{ready}
+}

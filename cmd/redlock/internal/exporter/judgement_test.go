@@ -50,3 +50,16 @@ func TestNoNoteHasTheWordByWhichScriptsPickTheVariables(t *testing.T) {
 	require.Len(t, notes, 2)
 	assert.NotContains(t, strings.Join(notes, "\n"), "export")
 }
+
+func TestThePageWarnsOfWhatStopsADeployment(t *testing.T) {
+	assert.True(t, pageFor(t, soundReport(admin.Finding{What: "ttl", Level: admin.LevelInfo})).warns())
+
+	r := soundReport()
+	r.Verdict.Flush = admin.SurvivalNo
+	assert.False(t, pageFor(t, r).warns(), "the recipe for independent servers does not survive FLUSHALL")
+	for _, answer := range []*admin.Survival{&r.Verdict.Restart, &r.Verdict.Failover, &r.Verdict.FullMemory} {
+		*answer = admin.SurvivalNo
+		assert.NotContains(t, string(pageFor(t, r).Verdict), `["ok"`, r.Verdict)
+		*answer = admin.SurvivalYes
+	}
+}

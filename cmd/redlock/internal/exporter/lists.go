@@ -47,10 +47,12 @@ func (l nodeList) shortages() string {
 	return strings.Join(texts, ", and ")
 }
 
-func moveRow(m *admin.Move) verdictRow {
-	const lead = "A move is under way, and the accidents below are about the new list. It is "
-	if m.Ready {
-		return verdictRow{admin.LevelOK, lead + "ready to be used alone."}
+// moveRows returns nothing without a move.
+func moveRows(r *admin.Report) []verdictRow {
+	if r.Move == nil {
+		return nil
 	}
-	return verdictRow{admin.LevelWarning, lead + "not ready: " + m.Reason}
+	const lead = "A move is under way, and the accidents below are about the new list. At present, "
+	level, sentences := Readiness(r)
+	return []verdictRow{{level, lead + strings.Join(sentences, "; ") + "."}}
 }

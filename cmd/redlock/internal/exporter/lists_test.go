@@ -44,9 +44,10 @@ func TestTheHeadlineIsTrueForAClientWithBothLists(t *testing.T) {
 			b.Examine(r)
 			page, err := json.Marshal(b.View("", ""))
 			require.NoError(t, err)
-			for _, want := range []string{headline, `"redis0","new list"`, `"redis3","previous list"`, "ready to be used alone"} {
+			for _, want := range []string{headline, `"redis0","new list"`, `"redis3","previous list"`} {
 				assert.Contains(t, string(page), want)
 			}
+			assert.Equal(t, r.Worst() < admin.LevelError, strings.Contains(string(page), "ready to be used alone"))
 			assert.Contains(t, b.Metrics(), "\nredlock_quorum_margin "+c.margin+"\n")
 			if c.margin == "0" {
 				assert.Contains(t, b.Metrics(), "\nredlock_nodes 1\n", "the alerts accept a margin of 0 for one node")

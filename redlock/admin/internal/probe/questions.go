@@ -12,6 +12,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/node/survey"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
@@ -97,7 +98,7 @@ func (s subject) noteSilence(ctx context.Context, err error) {
 			return
 		}
 	}
-	s.Failed.Reach = err
+	s.Failed.Reach = node.Explain(s.node, err)
 }
 
 // soleMasterName returns "" unless a Sentinel shows exactly one master.
