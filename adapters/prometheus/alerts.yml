@@ -26,7 +26,8 @@ groups:
       - alert: RedlockNodeErrors
         # Other alerts cover timeouts, broken connections, and what follows a restart.
         expr: sum by (locker, node, kind) (rate(redlock_node_errors_total{kind!~"timeout|unreachable|loading|quarantined"}[5m])) > 0
-        for: 5m
+        # Longer than the window, so that errors which end within a minute do not raise the alert.
+        for: 6m
         labels:
           severity: warning
         annotations:
@@ -42,8 +43,19 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.node }} of {{ $labels.locker }} is not fit for locks ({{ $labels.what }})"
-          description: "{{ if eq $labels.what \"eviction\" }}Two clients could hold a lock at the same time.{{ else if eq $labels.what \"duplicate\" }}Two addresses lead to one server, so fewer others may fail. If other libraries lock here, two clients could hold a lock at the same time.{{ else }}The node grants no locks, so fewer others may fail.{{ end }} redlock check says what to do."
+          description: "{{ if eq $labels.what \"eviction\" }}Two clients could hold a lock at the same time.{{ else if eq $labels.what \"duplicate\" }}Two addresses lead to one server, so fewer others may fail. If other libraries lock here, two clients could hold a lock at the same time.{{ else }}The node grants no locks.{{ end }} redlock check says what to do."
           runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-node-unfit
+
+      - alert: RedlockSettingRefused
+        # Only redlock exporter has this metric. Programs do not count the calls that their options rule out.
+        expr: max by (locker) (redlock_findings{what="ttl"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The TTL of {{ $labels.locker }} gets no lock"
+          description: "The exporter's REDLOCK_TTL is malformed, out of range or longer than the guard. Clients with the same variables get no lock."
+          runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-setting-refused
 
       - alert: RedlockQuorumMarginZero
         # More than half of the processes must see it: one without a network is no reason to wake anybody, and some learn of a
@@ -61,8 +73,17 @@ groups:
       - alert: RedlockNoQuorum
         # Longer than the window of the rate, so that an outage of less than a minute does not raise the alert.
         # While a guard holds nodes back and they would complete a quorum, the alert waits ten minutes longer.
+        #
+        # A program's margin remembers an error for five minutes, so it needs a sign that the fault lasts: a node is down or
+        # paused, the exporter finds an error, or errors go on. In a process that locks rarely, that is an error which has
+        # come again within an hour.
         expr: |
-          (max by (locker) (redlock_quorum_margin) < 0
+          (max by (locker) (redlock_quorum_margin) < 0 and on (locker) (
+            redlock_node_up == 0
+            or redlock_node_quarantined == 1
+            or redlock_findings{level="error"}
+            or increase(redlock_node_errors_total[2m]) > 0
+            or increase(redlock_node_errors_total[5m]) > 0 and increase(redlock_node_errors_total[1h] offset 5m) > 0)
           or
           sum by (locker) (rate(redlock_acquisitions_total{result="no_quorum"}[2m]))
             / sum by (locker) (rate(redlock_acquisitions_total[2m])) > 0.05)
@@ -74,7 +95,7 @@ groups:
           severity: critical
         annotations:
           summary: "Locks of {{ $labels.locker }} cannot be acquired"
-          description: "No process reaches a quorum of nodes, or more than one acquisition in twenty fails because too few nodes reply."
+          description: "No process reaches a quorum of nodes, or more than one acquisition in twenty fails because too few nodes can vote. The programs' logs have the cause."
           runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-no-quorum
 
       - alert: RedlockLocksForgotten
@@ -83,7 +104,7 @@ groups:
           severity: critical
         annotations:
           summary: "Nodes of {{ $labels.locker }} forgot held locks ({{ $labels.reason }})"
-          description: "About {{ $value | printf \"%.0f\" }} in ten minutes. Two holders may have worked at the same time."
+          description: "About {{ $value | printf \"%.0f\" }} in ten minutes. If a guard paused new locks at that time, as after a failover, their work was only cancelled. Otherwise two holders may have worked at the same time."
           runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-locks-forgotten
 
       - alert: RedlockListsDiffer

@@ -69,6 +69,20 @@ var scenarios = []struct {
 		[]string{"RedlockNoQuorum"},
 	},
 	{
+		"the memory is full for one call of a quiet process", 1,
+		func(s *scene) { s.callFullServer(1, 10*time.Minute) }, nil,
+	},
+	{
+		"the memory stays full for a process that locks every four minutes", 1,
+		func(s *scene) { s.callFullServer(2, 4*time.Minute) },
+		[]string{"RedlockNoQuorum", "RedlockNodeErrors"},
+	},
+	{
+		"the memory stays full for a process that locks every half hour", 1,
+		func(s *scene) { s.callFullServer(2, 30*time.Minute) },
+		[]string{"RedlockNoQuorum"},
+	},
+	{
 		"a single node", 1,
 		func(s *scene) { s.work(5 * time.Minute) }, nil,
 	},
@@ -195,12 +209,12 @@ var scenarios = []struct {
 		[]string{"RedlockNodeErrors"},
 	},
 	{
-		"the exporter sees a node that evicts keys, and a holder with other nodes", 3,
+		"the exporter sees a node that evicts keys, a holder with other nodes, and a wrong TTL", 3,
 		func(s *scene) {
 			s.joinExporter()
 			s.work(8 * time.Minute)
 		},
-		[]string{"RedlockListsDiffer", "RedlockNodeUnfit"},
+		[]string{"RedlockListsDiffer", "RedlockNodeUnfit", "RedlockSettingRefused"},
 	},
 	{
 		"a process with one node holds a lock", 3,

@@ -134,6 +134,17 @@ func (s *scene) tryUnderGuard(guard time.Duration) {
 	s.idle(15 * time.Minute)
 }
 
+// callFullServer makes single attempts that the first node refuses, with a pause after each.
+func (s *scene) callFullServer(calls int, pause time.Duration) {
+	s.idle(time.Minute)
+	s.cluster.Node(0).SetError("OOM command not allowed", "SET")
+	for range calls {
+		_, err := s.locker.TryAcquire(s.Context(), "seldom")
+		require.ErrorIs(s, err, redlock.ErrNoQuorum)
+		time.Sleep(pause)
+	}
+}
+
 // hold holds a lock without renewing it, again and again for a while.
 func (s *scene) hold(name string, each, d time.Duration) {
 	s.Helper()
