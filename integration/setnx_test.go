@@ -92,10 +92,7 @@ type fleet struct {
 
 // snippet returns the first code block of a page that contains some text, with the test's addresses.
 func (f *fleet) snippet(page, text string) string {
-	content, err := os.ReadFile(filepath.Join("..", page))
-	require.NoError(f.t, err)
-	unindented := regexp.MustCompile(`(?m)^ +`).ReplaceAllString(string(content), "")
-	for _, block := range codeBlock.FindAllStringSubmatch(unindented, -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(readUnindented(f.t, page), -1) {
 		if strings.Contains(block[2], text) {
 			return f.local.Replace(block[2])
 		}

@@ -151,17 +151,30 @@ func numbered(host string, addrs []string) *strings.Replacer {
 
 func readRecipe(t *testing.T, heading string) *recipe {
 	t.Helper()
-	page, err := os.ReadFile("../docs/setup.md")
-	require.NoError(t, err)
-	_, section, found := strings.Cut(string(page), "## "+heading+"\n")
+	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: blocksOf(t, "setup.md", heading)}
+	r.lab.Untuned = true
+	return r
+}
+
+// blocksOf returns the code blocks in a section of a page, by their language.
+func blocksOf(t *testing.T, page, heading string) map[string][]string {
+	t.Helper()
+	_, section, found := strings.Cut(readUnindented(t, "docs/"+page), "## "+heading+"\n")
 	require.True(t, found, heading)
 	section, _, _ = strings.Cut(section, "\n##")
-	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: map[string][]string{}}
-	r.lab.Untuned = true
+	blocks := map[string][]string{}
 	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
-		r.blocks[match[1]] = append(r.blocks[match[1]], match[2])
+		blocks[match[1]] = append(blocks[match[1]], match[2])
 	}
-	return r
+	return blocks
+}
+
+// readUnindented returns a page in which the code blocks of lists begin their lines, as others do.
+func readUnindented(t *testing.T, page string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join("..", page))
+	require.NoError(t, err)
+	return regexp.MustCompile(`(?m)^ +`).ReplaceAllString(string(content), "")
 }
 
 // settings returns the lines of the recipe's redis.conf.
