@@ -58,22 +58,24 @@ func TestTheManualLeadsFromHAProxyToTheSentinelsURL(t *testing.T) {
 	require.NoError(t, old.Freeze())
 	f.awaitOutput(variables+"redlock run other -- echo granted", "granted")
 	require.NoError(t, old.Thaw())
-	// A process with SET NX is the control: it shows that the proxy now leads to the old master.
-	f.awaitOutput("timeout 0.5 env "+withSetNX+" order:1 -- echo second holder", "second holder")
+	returned, err := old.Info()
+	require.NoError(t, err)
+	f.awaitOutput("redis-cli -u redis://default:PASSWORD@"+proxy+" INFO server", returned["run_id"])
+	waiter := f.join("", onURL, "order:1")
+	returned, err = old.Info()
+	require.NoError(t, err)
+	require.Equal(t, "master", returned["role"], "the waiter must have tried while there were two masters")
 	require.NoError(t, servers.Await("the demotion", func() (bool, error) {
-		out, _ := f.shell("timeout 1 " + onURL + " order:1 -- echo second holder || echo waited $?")
-		require.NotContains(t, out, "second holder")
-		require.Contains(t, out, "waited 124")
 		fields, infoErr := old.Info()
 		return fields["role"] == "slave", infoErr
 	}))
-	f.handOver("", onURL)
-	f.holder.finish()
+	f.yieldTo(waiter)
+	waiter.finish()
 	job.finish()
 }
 
-// startHAProxy returns the address of a proxy with the usual configuration, which takes any server
-// that calls itself master.
+// startHAProxy returns the address of a proxy that looks only for role:master, as most do. Of two
+// masters it takes the first, which takes the chance out of the test.
 func startHAProxy(t *testing.T, behind []*servers.Server) string {
 	t.Helper()
 	number, err := port.Reserve("127.0.0.1")
@@ -85,6 +87,7 @@ func startHAProxy(t *testing.T, behind []*servers.Server) string {
 listen redis
   bind %s
   mode tcp
+  balance first
   timeout connect 3s
   timeout client 5m
   timeout server 5m
@@ -95,7 +98,7 @@ listen redis
   tcp-check expect string role:master
 `, addr)
 	for i, s := range behind {
-		fmt.Fprintf(&config, "  server redis%d %s check inter 1s\n", i, s.Addr())
+		fmt.Fprintf(&config, "  server redis%d %s check inter 1s rise 1\n", i, s.Addr())
 	}
 	nodes.ProxyProgram{Name: "haproxy", Args: []string{"-db", "-f"}, Config: config.String(), Addr: addr, Password: "PASSWORD"}.Run(t)
 	return addr

@@ -12,7 +12,7 @@ import (
 // which are lines for a shell. Scripts pick those lines by the word "export", so no note may have it.
 func AboutVariables(variables string) []string {
 	notes := []string{
-		"in an environment file, write only NAME=value, without the first word and any quotes, " +
+		"in an environment file, write each line as NAME=value, with nothing before it and no quotes, " +
 			"or the service may lock without its key prefix and guard",
 	}
 	_, rest, _ := strings.Cut(variables, "export "+settings.Variable(settings.OutageTolerance)+"=")
