@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
@@ -23,6 +24,7 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 	}{
 		{pool.ErrTimeout, "timeout"},
 		{fmt.Errorf("node is suspect: %w", pool.ErrTimeout), "timeout"},
+		{refusal.UnverifiedError{Cause: topology.ErrNoAnswer, Timeout: pool.ErrTimeout}, "timeout"},
 		{pool.ErrRestarted, "quarantined"},
 		{pool.ErrOverloaded, "overloaded"},
 		{io.EOF, "unreachable"},

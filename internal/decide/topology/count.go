@@ -100,6 +100,9 @@ func (c count) newest() (best Master, ok bool) {
 	return best, ok
 }
 
+// ErrNoAnswer is the cause of a [NoMasterError] if a witness has not answered in time.
+var ErrNoAnswer = errors.New("no answer")
+
 // NoMasterError says why a poll or an election has found no master.
 type NoMasterError struct {
 	// Permanent says that the Sentinels which refuse us for good are enough to prevent a result.
@@ -126,7 +129,7 @@ func (p *Poll) failure(c count) error {
 		case r.Permanent:
 			refused, refusal = refused+1, cmp.Or(refusal, r.Err)
 		case !answered:
-			outage = cmp.Or(outage, errors.New("no answer from Sentinel "+endpoint))
+			outage = cmp.Or(outage, fmt.Errorf("%w from Sentinel %s", ErrNoAnswer, endpoint))
 		default:
 			outage = cmp.Or(outage, r.Err)
 		}
