@@ -188,7 +188,7 @@ func (e *Election) Unheard() bool { return len(e.votes)+len(e.pending) == 0 }
 // absence returns why a witness has cast no vote, or nil if all have.
 func (e *Election) absence() error {
 	if e.failure == nil && len(e.pending) > 0 {
-		return fmt.Errorf("%s: no reply", slices.Min(slices.Collect(maps.Keys(e.pending))))
+		return fmt.Errorf("%s: %w", slices.Min(slices.Collect(maps.Keys(e.pending))), ErrNoAnswer)
 	}
 	return e.failure
 }
