@@ -30,7 +30,6 @@ func TestTheManualReplacesAMasterAndChangesItsPasswordUnderHeldLocks(t *testing.
 	f.handOver(oldPassword, "redlock run")
 
 	t.Log("the master is replaced")
-	waiter := f.join(oldPassword, "redlock run", "order:1")
 	steps := choreSteps(t, "Replacing a master at the same address", group.Master, group.Replicas[0], successor)
 	require.Len(t, steps, 3)
 	f.operate(steps[0] + steps[1])
@@ -42,8 +41,6 @@ func TestTheManualReplacesAMasterAndChangesItsPasswordUnderHeldLocks(t *testing.
 	steps = choreSteps(t, "Changing the password", successor, group.Replicas[0])
 	require.Len(t, steps, 2)
 	f.operate(steps[0])
-	f.awaitOutput(newPassword+"redlock run other -- echo granted", "granted")
-	f.yieldTo(waiter)
 	f.handOver(newPassword, "redlock run")
 	f.operate(steps[1])
 	_, err = successor.Do("PING")

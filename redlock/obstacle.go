@@ -2,10 +2,12 @@ package redlock
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -15,13 +17,14 @@ import (
 type obstacle struct {
 	cause obstacleCause
 	key   string // of the lock that has met it, which identifies the shard of a cluster
-	// onlyGrants says that renewals may work all the same, as they do on a server that is full.
-	onlyGrants bool
+	// refused says that the server has refused an acquisition. Renewals and attempts on held locks may
+	// work all the same, as they do on a server that is full.
+	refused bool
 }
 
 // obstacleCause tells obstacles apart. Their texts cannot, because these have ports and times.
 type obstacleCause struct {
-	reply    refusal.Kind
+	code     string // the first word of the server's error, if there is one
 	timedOut bool
 }
 
@@ -34,25 +37,26 @@ type obstacleLog struct {
 
 // noteObstacle updates the log of a node by the result of a command, and reports whether that has met
 // an obstacle. Releases and checks show nothing, because they pass most obstacles.
-func (r *request) noteObstacle(node int, result pool.Result) bool {
-	op, key, l := r.command.Op, r.lock.keys[0], r.lock.locker
+func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
+	op := r.command.Op
 	if op != lease.Acquire && op != lease.Renew {
 		return false
 	}
 	if result.Err == nil {
-		l.logVote(node, key, op)
+		r.logVote(node, vote)
 		return false
 	}
-	met := &obstacle{key: key, cause: obstacleCause{reply: refusal.Of(result.Err)}}
+	code, _, _ := strings.Cut(refusal.Text(result.Err), " ")
+	met := &obstacle{key: r.lock.keys[0], cause: obstacleCause{code: code}}
 	switch why := refusal.WhyUnverified(result.Err); {
 	case why != nil:
-		met.cause.timedOut = errors.Is(why, pool.ErrTimeout)
-	case result.Sent == pool.Answered && met.cause.reply.StopsLocks():
-		met.onlyGrants = op == lease.Acquire
+		met.cause.timedOut = errors.Is(why, pool.ErrTimeout) || errors.Is(why, topology.ErrNoAnswer)
+	case result.Sent == pool.Answered && refusal.Of(result.Err).StopsLocks():
+		met.refused = op == lease.Acquire
 	default:
 		return false
 	}
-	l.logObstacle(node, met, result.Err)
+	r.lock.locker.logObstacle(node, met, result.Err)
 	return true
 }
 
@@ -69,18 +73,28 @@ func (l *Locker) logObstacle(node int, met *obstacle, err error) {
 	}
 }
 
-// logVote ends the node's obstacle, unless the vote would have passed it.
-func (l *Locker) logVote(node int, key string, op lease.Op) {
-	o, n := &l.obstacles[node], l.nodes[node]
+// logVote ends the node's obstacle if the vote shows that it is gone.
+func (r *request) logVote(node int, vote Vote) {
+	l := r.lock.locker
+	o := &l.obstacles[node]
 	logged := o.logged.Load()
-	if logged == nil || logged.onlyGrants && op != lease.Acquire || n.Server(logged.key) != n.Server(key) {
+	if logged == nil || !r.disproves(logged, node, vote) {
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.logged.CompareAndSwap(logged, nil) {
-		l.log.Info("node votes again", "node", n.Name())
+		l.log.Info("node votes again", "node", l.nodes[node].Name())
 	}
+}
+
+// disproves reports whether the obstacle would have prevented a vote.
+func (r *request) disproves(o *obstacle, node int, vote Vote) bool {
+	n, key := r.lock.locker.nodes[node], r.lock.keys[0]
+	if n.Server(key) != n.Server(o.key) {
+		return false
+	}
+	return !o.refused || r.command.Op == lease.Acquire && (vote == VoteGranted || key == o.key)
 }
 
 // reportLateObstacle tells the metrics of an obstacle that the event of an attempt has missed. The

@@ -45,17 +45,19 @@ func tryEachSecond(ctx context.Context, l *redlock.Locker, times int) {
 	}
 }
 
-func TestAnObstacleIsLoggedOnceForEachCauseWhileRenewalsPassIt(t *testing.T) {
+func TestAnObstacleIsLoggedOnceForEachCauseWhileOtherCallsPassIt(t *testing.T) {
 	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
 		acquired(t, l, job, redlock.WithAutoRenew(true))
-		for _, reply := range []string{"WRONGTYPE is about one name", fullMemory, "NOPERM no SET"} {
+		for _, reply := range []string{"WRONGTYPE is about one name", fullMemory, "MISCONF the disk is full"} {
 			n.SetError(reply, "SET")
 			tryEachSecond(t.Context(), l, 25)
+			_, err := l.TryAcquire(t.Context(), job)
+			require.ErrorIs(t, err, redlock.ErrTaken)
 		}
 		n.SetError("")
 		tryEachSecond(t.Context(), l, 2)
 	})
-	assert.Regexp(t, "^"+cannotVote("OOM")+cannotVote("NOPERM")+votesAgain+"$", log)
+	assert.Regexp(t, "^"+cannotVote("OOM")+cannotVote("MISCONF")+votesAgain+"$", log)
 }
 
 func TestAProcessThatOnlyRenewsLogsAnObstacleAndItsEnd(t *testing.T) {

@@ -75,15 +75,17 @@ groups:
         # While a guard holds nodes back and they would complete a quorum, the alert waits ten minutes longer.
         #
         # A program's margin remembers an error for five minutes, so it needs a sign that the fault lasts: a node is down or
-        # paused, the exporter finds an error, or errors go on. In a process that locks rarely, that is an error which has
-        # come again within an hour.
+        # paused, the exporter finds an error, errors go on, or the margin stays negative. The last sign is for a process that
+        # locks rarely: it has got no lock since an earlier failure, up to a day ago.
         expr: |
           (max by (locker) (redlock_quorum_margin) < 0 and on (locker) (
             redlock_node_up == 0
             or redlock_node_quarantined == 1
             or redlock_findings{level="error"}
             or increase(redlock_node_errors_total[2m]) > 0
-            or increase(redlock_node_errors_total[5m]) > 0 and increase(redlock_node_errors_total[1h] offset 5m) > 0)
+            or redlock_quorum_margin offset 4m < 0
+            or redlock_attempts_total{result="acquired"} == last_over_time(
+              (redlock_attempts_total{result="acquired"} and ignoring (result) redlock_quorum_margin < 0)[25h:4m] offset 4m))
           or
           sum by (locker) (rate(redlock_acquisitions_total{result="no_quorum"}[2m]))
             / sum by (locker) (rate(redlock_acquisitions_total[2m])) > 0.05)

@@ -52,7 +52,7 @@
 // The margin counts a node while it is up, not in quarantine, and has not replied to an
 // attempt with an error of its own (READONLY, OOM and the like) in the last five minutes. It also
 // leaves out for that time a node that a guard could not verify for an attempt, as after a change of
-// the password. A vote that comes before the end of a later attempt brings the node back at once.
+// the password. The node counts again as soon as it grants a lock, unless the others have decided first.
 //
 // With [Collector.Track], the margin and redlock_node_errors_total also have those errors if they come
 // after the end of their attempt, whose vote then counts as pending. Without it, they can miss one

@@ -76,6 +76,10 @@ var codes = []struct {
 	{"Can not execute a command", kindCluster},
 }
 
+func (k kind) refusesWrites() bool {
+	return k == kindReadonly || k == kindOOM || k == kindMisconf || k == kindNoReplicas
+}
+
 // disables reports whether a node that replies with this error grants no lock at all. WRONGTYPE is about one
 // name. Failures of the connection are left out, because [redlock.NodeChanged] reports them. It does not
 // report a guard that cannot verify its server, since the connection in use stays open.

@@ -13,7 +13,7 @@ import (
 )
 
 // disabledFor is for how long a node counts as unable to grant after it has replied to an attempt with an error. A
-// granted or refused vote ends that sooner, but the vote of the slowest node often comes too late to count.
+// later vote can end that sooner, but the vote of the slowest node often comes too late to count.
 const disabledFor = 5 * time.Minute
 
 // nodes has the nodes that events have named so far.
@@ -35,6 +35,8 @@ type node struct {
 	state    atomic.Uint32
 	grants   atomic.Int64 // when the quarantine ends, by nodes.now
 	disabled atomic.Int64 // until when its last error counts, likewise; 0: not
+	// unwritable says that this error refused a write. Such a server can still tell that a lock is held.
+	unwritable atomic.Bool
 }
 
 // The states of a node.
@@ -109,10 +111,15 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 // renewals and releases do not tell: those work under OOM, for example.
 func (n *node) tested(v *redlock.NodeError, at time.Duration) {
 	switch v.Vote {
-	case redlock.VoteGranted, redlock.VoteRefused:
+	case redlock.VoteGranted:
 		n.disabled.Store(0)
+	case redlock.VoteRefused:
+		if !n.unwritable.Load() {
+			n.disabled.Store(0)
+		}
 	case redlock.VoteFailed:
 		if disables(v.Err) {
+			n.unwritable.Store(kindOf(v.Err).refusesWrites())
 			n.disabled.Store(int64(at + disabledFor))
 		}
 	case redlock.VotePending, redlock.VoteUnknown:

@@ -2,6 +2,7 @@ package redlockprom_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -213,4 +214,12 @@ func TestAHolderWithAnotherNumberOfNodesIsCounted(t *testing.T) {
 		synctest.Wait()
 		assert.InDelta(t, 1, read.value("redlock_nodes_differ_total"), 0)
 	})
+}
+
+func TestAFullServerStaysOutOfTheMarginWhileItShowsHolders(t *testing.T) {
+	c, read := newCollector(t)
+	for _, vote := range []redlock.NodeError{{Vote: redlock.VoteFailed, Err: errors.New("OOM")}, {Vote: redlock.VoteRefused}} {
+		c.Observe(t.Context(), redlock.Attempted{Votes: []redlock.NodeError{vote}})
+		assert.InDelta(t, -1, read.value("redlock_quorum_margin"), 0)
+	}
 }

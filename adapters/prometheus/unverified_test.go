@@ -73,12 +73,14 @@ func (d dialIncident) play(t *testing.T) {
 	c.Track(locker)
 	work(t, locker, 20*time.Second) // This outlasts the first pause.
 
+	const calls = 20
 	failing.Store(true)
-	for range 20 {
+	time.Sleep(2 * time.Second) // The last proof ends.
+	for range calls {
 		_ = locker.Do(t.Context(), "work", func(context.Context, *redlock.Lock) error { return nil }, redlock.WithMaxWait(d.wait))
 		time.Sleep(time.Second)
 	}
-	assert.Positive(t, read.value("redlock_node_errors_total{kind="+d.kind+",node="+first+"}"))
+	assert.GreaterOrEqual(t, read.value("redlock_node_errors_total{kind="+d.kind+",node="+first+"}"), float64(calls))
 	assert.InDelta(t, d.nodes/2-1, read.value("redlock_quorum_margin"), 0)
 	assert.InDelta(t, 1, read.value("redlock_node_up{node="+first+"}"), 0)
 

@@ -81,3 +81,12 @@ func TestRunCheckAndNewFromEnvGiveTheSameHint(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesARefusalBehindAClustersDeadFirstAddress(t *testing.T) {
+	c := redlocktest.Start(t, 2)
+	c.Node(0).Stop()
+	c.Node(1).SetError("WRONGPASS invalid password", "AUTH")
+	env := []string{"REDLOCK_NODES=redis+cluster://:wrong@" + strings.Join(c.Addrs(), ","), "REDLOCK_NODE_TIMEOUT=10s"}
+	_, report, _ := program(t.Context(), env, "check")
+	assert.Regexp(t, `error: reach\n.*WRONGPASS`, report)
+}

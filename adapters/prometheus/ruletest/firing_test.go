@@ -69,8 +69,13 @@ var scenarios = []struct {
 		[]string{"RedlockNoQuorum"},
 	},
 	{
-		"the memory is full for one call of a quiet process", 1,
-		func(s *scene) { s.callFullServer(1, 10*time.Minute) }, nil,
+		"the memory is full for single calls of a quiet process", 1,
+		func(s *scene) {
+			for range 3 {
+				s.callFullServer(1, 10*time.Minute)
+				s.cluster.Node(0).SetError("")
+			}
+		}, nil,
 	},
 	{
 		"the memory stays full for a process that locks every four minutes", 1,
@@ -78,8 +83,8 @@ var scenarios = []struct {
 		[]string{"RedlockNoQuorum", "RedlockNodeErrors"},
 	},
 	{
-		"the memory stays full for a process that locks every half hour", 1,
-		func(s *scene) { s.callFullServer(2, 30*time.Minute) },
+		"the memory stays full for a process that locks every two hours", 1,
+		func(s *scene) { s.callFullServer(2, 2*time.Hour) },
 		[]string{"RedlockNoQuorum"},
 	},
 	{

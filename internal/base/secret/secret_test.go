@@ -69,6 +69,7 @@ func TestOnlyASecondAssignmentIsHidden(t *testing.T) {
 	for value, shown := range map[string]string{
 		"lock:":                           "lock:",
 		"env=prod,team=a:":                "env=prod,team=a:",
+		"lock:;AUTH=sesame":               "lock:;AUTH=…",
 		"env=prod: PW=a b=c":              "env=prod: PW=…",
 		"lock:\tPW = sesame":              "lock:\tPW =…",
 		"lock:;DB_PASSWORD=sesame":        "lock:;DB_PASSWORD=…",
