@@ -24,12 +24,12 @@ const (
 func cannotVote(cause string) string { return `.*level=WARN .*cannot vote.*` + cause + `.*\n` }
 
 // logOf returns what a Locker on one node logs during a scene.
-func logOf(t *testing.T, scene func(*testing.T, *redlock.Locker, *redlocktest.Node)) string {
+func logOf(t *testing.T, scene func(*testing.T, *redlock.Locker, *redlocktest.Node), opts ...redlock.Option) string {
 	t.Helper()
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
-		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		l := coldLocker(t, c, append(opts, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))...)
 		scene(t, l, c.Node(0))
 		require.NoError(t, l.Close())
 	})
@@ -81,4 +81,16 @@ func TestAFlappingServerIsLoggedOnceInTenSeconds(t *testing.T) {
 		}
 	})
 	assert.Regexp(t, "^"+strings.Repeat(cannotVote("OOM")+votesAgain, 3)+"$", log)
+}
+
+func TestACallThatOutwaitsASlowProofLogsIt(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		tryEachSecond(t.Context(), l, 20) // This outlasts the first pause.
+		time.Sleep(2 * time.Second)       // The last proof ends.
+		n.Hang()
+		time.AfterFunc(time.Second, n.Resume)
+		_, err := l.Acquire(t.Context(), job)
+		require.NoError(t, err)
+	}, redlock.WithFailoverGuard(redlock.DefaultTTL))
+	assert.Regexp(t, cannotVote("could not verify")+votesAgain+"$", log)
 }

@@ -56,7 +56,7 @@
 //
 // With [Collector.Track], the margin and redlock_node_errors_total also have those errors if they come
 // after the end of their attempt, whose vote then counts as pending. Without it, they can miss one
-// failing node of several.
+// failing node of several. Renewals do not change the margin, because they pass some of these faults.
 //
 // With [redlock.WithPrevious], redlock_quorum_margin and redlock_nodes describe the list that has the
 // smaller margin. That needs [Collector.Track]: without it both lists count as one, and the margin
