@@ -68,7 +68,7 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 	case redlock.Attempted:
 		c.tried[resultOf(e.Err)].Inc()
 		c.took[opAcquire].Observe(e.Took.Seconds())
-		c.nodes.attempted(e.Votes)
+		c.nodes.attempted(e.Names, e.Votes)
 	case redlock.AcquireDone:
 		c.names.get(e.Names).acquired(resultOf(e.Err), e.Waited, e.Shared)
 	case redlock.RenewDone:

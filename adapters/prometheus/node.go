@@ -1,6 +1,7 @@
 package redlockprom
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,8 +36,9 @@ type node struct {
 	state    atomic.Uint32
 	grants   atomic.Int64 // when the quarantine ends, by nodes.now
 	disabled atomic.Int64 // until when its last error counts, likewise; 0: not
-	// unwritable says that this error refused a write. Such a server can still tell that a lock is held.
-	unwritable atomic.Bool
+	// unwritten has the names of the lock for which this error refused a write, and is otherwise nil.
+	// Such a server still shows holders, so only a holder of that lock proves that it writes again.
+	unwritten atomic.Pointer[[]string]
 }
 
 // The states of a node.
@@ -81,10 +83,10 @@ func (v *vectors) node(name string) *node {
 }
 
 // attempted counts the votes of an attempt to acquire.
-func (n *nodes) attempted(votes []redlock.NodeError) {
+func (n *nodes) attempted(names []string, votes []redlock.NodeError) {
 	n.voted(votes)
 	for i := range votes {
-		n.get(votes[i].Addr).tested(&votes[i], n.now())
+		n.get(votes[i].Addr).tested(names, &votes[i], n.now())
 	}
 }
 
@@ -92,7 +94,7 @@ func (n *nodes) attempted(votes []redlock.NodeError) {
 func (n *nodes) failedLate(name string, err error) {
 	node := n.get(name)
 	node.errors[kindOf(err)].Inc()
-	node.tested(&redlock.NodeError{Vote: redlock.VoteFailed, Err: err}, n.now())
+	node.tested(nil, &redlock.NodeError{Vote: redlock.VoteFailed, Err: err}, n.now())
 }
 
 // voted counts votes. Each event about votes has one of every node.
@@ -109,21 +111,29 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 
 // tested learns from a vote in an attempt whether the node can grant. Votes in
 // renewals and releases do not tell: those work under OOM, for example.
-func (n *node) tested(v *redlock.NodeError, at time.Duration) {
+func (n *node) tested(names []string, v *redlock.NodeError, at time.Duration) {
 	switch v.Vote {
 	case redlock.VoteGranted:
 		n.disabled.Store(0)
 	case redlock.VoteRefused:
-		if !n.unwritable.Load() {
+		if unwritten := n.unwritten.Load(); unwritten == nil || slices.Equal(*unwritten, names) {
 			n.disabled.Store(0)
 		}
 	case redlock.VoteFailed:
 		if disables(v.Err) {
-			n.unwritable.Store(kindOf(v.Err).refusesWrites())
-			n.disabled.Store(int64(at + disabledFor))
+			n.disable(names, kindOf(v.Err), at)
 		}
 	case redlock.VotePending, redlock.VoteUnknown:
 	}
+}
+
+func (n *node) disable(names []string, cause kind, at time.Duration) {
+	var unwritten *[]string
+	if cause.refusesWrites() {
+		unwritten = &names
+	}
+	n.unwritten.Store(unwritten)
+	n.disabled.Store(int64(at + disabledFor))
 }
 
 func (n *node) cleanedUp(deleted bool) {

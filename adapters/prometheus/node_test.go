@@ -216,10 +216,13 @@ func TestAHolderWithAnotherNumberOfNodesIsCounted(t *testing.T) {
 	})
 }
 
-func TestAFullServerStaysOutOfTheMarginWhileItShowsHolders(t *testing.T) {
+func TestOnlyANewHolderShowsThatAFullServerHasRecovered(t *testing.T) {
 	c, read := newCollector(t)
-	for _, vote := range []redlock.NodeError{{Vote: redlock.VoteFailed, Err: errors.New("OOM")}, {Vote: redlock.VoteRefused}} {
-		c.Observe(t.Context(), redlock.Attempted{Votes: []redlock.NodeError{vote}})
-		assert.InDelta(t, -1, read.value("redlock_quorum_margin"), 0)
+	marginAfter := func(name string, vote redlock.NodeError) float64 {
+		c.Observe(t.Context(), redlock.Attempted{Names: []string{name}, Votes: []redlock.NodeError{vote}})
+		return read.value("redlock_quorum_margin")
 	}
+	assert.InDelta(t, -1, marginAfter("free", redlock.NodeError{Vote: redlock.VoteFailed, Err: errors.New("OOM")}), 0)
+	assert.InDelta(t, -1, marginAfter("held", redlock.NodeError{Vote: redlock.VoteRefused}), 0)
+	assert.InDelta(t, 0, marginAfter("free", redlock.NodeError{Vote: redlock.VoteRefused}), 0)
 }

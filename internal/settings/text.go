@@ -63,14 +63,15 @@ func LooksUnexpanded(text string) bool {
 
 // exceedsAPrefix reports whether a value has the signs of a comment or of another assignment, which
 // crontabs and environment files keep as part of it. A prefix such as "team#1:" has none.
-func exceedsAPrefix(value string) bool { return regexp.MustCompile(`\s|\W#|^=`).MatchString(value) }
+func exceedsAPrefix(value string) bool {
+	return regexp.MustCompile(`\s|\W#|^=`).MatchString(value) || value != secret.WithoutAssignment(value)
+}
 
 // IsPlainPrefix reports whether a key prefix can be shown as it is, and given in its variable without
 // an error or a warning.
 func IsPlainPrefix(prefix string) bool {
 	hidden := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
-	return prefix == TrimStray(prefix) && !strings.ContainsFunc(prefix, hidden) && !LooksUnexpanded(prefix) &&
-		!exceedsAPrefix(prefix) && prefix == secret.WithoutAssignment(prefix)
+	return prefix == TrimStray(prefix) && !strings.ContainsFunc(prefix, hidden) && !LooksUnexpanded(prefix) && !exceedsAPrefix(prefix)
 }
 
 // WithinTypos reports whether at most n typos turn a into b. A typo adds, drops or replaces a byte,

@@ -34,7 +34,7 @@ func WithoutAssignment(value string) string {
 	if !strings.Contains(value, "=") { // Most values must not cost a regular expression.
 		return value
 	}
-	found := regexp.MustCompile(`(\s|[;,][A-Z]|REDLOCK_|(?i:password))[\w-]*\s*=`).FindStringIndex(value)
+	found := regexp.MustCompile(`(\s|REDLOCK_|PASSWORD|[;,]\w*(password|PASS|AUTH|URL))[\w-]*\s*=`).FindStringIndex(value)
 	if found == nil {
 		return value
 	}

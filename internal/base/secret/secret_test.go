@@ -68,7 +68,7 @@ func TestAnErrorRepeatsNoURL(t *testing.T) {
 func TestOnlyASecondAssignmentIsHidden(t *testing.T) {
 	for value, shown := range map[string]string{
 		"lock:":                           "lock:",
-		"env=prod,team=a:":                "env=prod,team=a:",
+		"ENV=prod,TEAM=a:":                "ENV=prod,TEAM=a:",
 		"lock:;AUTH=sesame":               "lock:;AUTH=…",
 		"env=prod: PW=a b=c":              "env=prod: PW=…",
 		"lock:\tPW = sesame":              "lock:\tPW =…",
