@@ -15,11 +15,10 @@ import (
 // An obstacle keeps a connected node from voting: its server refuses the scripts, or a guard cannot
 // verify that server. The pool reports neither, because its connection works.
 type obstacle struct {
-	cause obstacleCause
-	key   string // of the lock that has met it, which identifies the shard of a cluster
-	// refused says that the server has refused an acquisition. Renewals and attempts on held locks may
-	// work all the same, as they do on a server that is full.
-	refused bool
+	cause      obstacleCause
+	key        string   // of the lock that has met it, which identifies the shard of a cluster
+	op         lease.Op // that has met it
+	unverified bool     // The guard has held that command back, so the server has not refused it.
 }
 
 // obstacleCause tells obstacles apart. Their texts cannot, because these have ports and times.
@@ -47,13 +46,12 @@ func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
 		return false
 	}
 	code, _, _ := strings.Cut(refusal.Text(result.Err), " ")
-	met := &obstacle{key: r.lock.keys[0], cause: obstacleCause{code: code}}
+	met := &obstacle{key: r.lock.keys[0], op: op, cause: obstacleCause{code: code}}
 	switch why := refusal.WhyUnverified(result.Err); {
 	case why != nil:
+		met.unverified = true
 		met.cause.timedOut = errors.Is(why, pool.ErrTimeout) || errors.Is(why, topology.ErrNoAnswer)
-	case result.Sent == pool.Answered && refusal.Of(result.Err).StopsLocks():
-		met.refused = op == lease.Acquire
-	default:
+	case result.Sent != pool.Answered, !refusal.Of(result.Err).StopsLocks():
 		return false
 	}
 	r.lock.locker.logObstacle(node, met, result.Err)
@@ -61,6 +59,9 @@ func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
 }
 
 func (l *Locker) logObstacle(node int, met *obstacle, err error) {
+	if l.nodes[node].Server(met.key).Stat().State == pool.Suspect {
+		return // The pool has logged that the node has failed.
+	}
 	o := &l.obstacles[node]
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -91,10 +92,16 @@ func (r *request) logVote(node int, vote Vote) {
 // disproves reports whether the obstacle would have prevented a vote.
 func (r *request) disproves(o *obstacle, node int, vote Vote) bool {
 	n, key := r.lock.locker.nodes[node], r.lock.keys[0]
-	if n.Server(key) != n.Server(o.key) {
+	switch {
+	case n.Server(key) != n.Server(o.key):
 		return false
+	case o.unverified:
+		return true
+	case vote == VoteGranted: // A full server still renews locks.
+		return r.command.Op == lease.Acquire || o.op == lease.Renew
 	}
-	return !o.refused || r.command.Op == lease.Acquire && (vote == VoteGranted || key == o.key)
+	// A server that refuses writes still shows holders, but the lock that it has refused had none.
+	return r.command.Op == lease.Acquire && o.op == lease.Acquire && key == o.key
 }
 
 // reportLateObstacle tells the metrics of an obstacle that the event of an attempt has missed. The

@@ -60,13 +60,18 @@ func TestAnObstacleIsLoggedOnceForEachCauseWhileOtherCallsPassIt(t *testing.T) {
 	assert.Regexp(t, "^"+cannotVote("OOM")+cannotVote("MISCONF")+votesAgain+"$", log)
 }
 
-func TestAProcessThatOnlyRenewsLogsAnObstacleAndItsEnd(t *testing.T) {
+func TestAnObstacleToRenewalsEndsWithARenewalAndNotWithAWaiter(t *testing.T) {
 	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
-		acquired(t, l, job, redlock.WithAutoRenew(true))
+		k := acquired(t, l, job, redlock.WithTTL(time.Minute))
 		n.SetError("MISCONF the disk is full", "PEXPIRE")
-		time.Sleep(redlock.DefaultTTL / 2)
+		for range 2 {
+			time.Sleep(15 * time.Second)
+			require.ErrorIs(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
+			_, err := l.TryAcquire(t.Context(), job)
+			require.ErrorIs(t, err, redlock.ErrTaken)
+		}
 		n.SetError("")
-		time.Sleep(redlock.DefaultTTL)
+		require.NoError(t, k.Renew(t.Context()))
 	})
 	assert.Regexp(t, "^"+cannotVote("MISCONF")+votesAgain+"$", log)
 }
