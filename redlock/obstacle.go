@@ -66,6 +66,9 @@ func (l *Locker) logObstacle(node int, met *obstacle, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if logged := o.logged.Load(); logged != nil && logged.cause == met.cause {
+		if logged.op == lease.Renew && logged.key == met.key {
+			o.logged.Store(met) // If the holder has become a waiter, no renewal will end the obstacle.
+		}
 		return
 	}
 	if _, ok := o.ration.take(l.now()); ok {

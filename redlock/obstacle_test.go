@@ -76,6 +76,19 @@ func TestAnObstacleToRenewalsEndsWithARenewalAndNotWithAWaiter(t *testing.T) {
 	assert.Regexp(t, "^"+cannotVote("MISCONF")+votesAgain+"$", log)
 }
 
+func TestAHolderThatHasBecomeAWaiterLogsTheEndOfItsObstacle(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		acquired(t, l, "other", redlock.WithAutoRenew(true))
+		n.SetError("NOREPLICAS", "PEXPIRE", "SET")
+		time.Sleep(redlock.DefaultTTL / 2)
+		tryEachSecond(t.Context(), l, 15)
+		n.SetError("")
+		n.Set("other", "a rival", time.Minute)
+		tryEachSecond(t.Context(), l, 1)
+	})
+	assert.Regexp(t, "^"+cannotVote("NOREPLICAS")+".*lock lost.*\n"+votesAgain+"$", log)
+}
+
 func TestAFlappingServerIsLoggedOnceInTenSeconds(t *testing.T) {
 	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
 		for range 15 {

@@ -29,12 +29,13 @@ func (t Text) Reveal() string {
 
 // WithoutAssignment returns a setting's value as it may be shown. Crontabs and environment files keep
 // a second assignment on a line as part of the first value, as in "lock: REDLOCK_PASSWORD=sesame".
-// Everything after its equals sign is left out.
+// Everything after its equals sign is left out. Without white space before it, only a name that suggests
+// a secret counts, because "app=a,env=b:" is an ordinary key prefix.
 func WithoutAssignment(value string) string {
 	if !strings.Contains(value, "=") { // Most values must not cost a regular expression.
 		return value
 	}
-	found := regexp.MustCompile(`(\s|REDLOCK_|PASSWORD|[;,]\w*(password|PASS|AUTH|URL))[\w-]*\s*=`).FindStringIndex(value)
+	found := regexp.MustCompile(`(\s|REDLOCK_|(?i:password)|[;,]\w*(PASS|PWD|AUTH|TOKEN|SECRET|URL))[\w-]*\s*=`).FindStringIndex(value)
 	if found == nil {
 		return value
 	}
