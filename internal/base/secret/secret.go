@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/gomodule/redigo/redis"
 )
@@ -27,6 +28,11 @@ func (t Text) Reveal() string {
 	return t()
 }
 
+// assignment matches the beginning of a second assignment, up to its equals sign.
+var assignment = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(\s|REDLOCK_|(?i:password)|[;,]\w*(PASS|PWD|AUTH|TOKEN|SECRET|URL))[\w-]*\s*=`)
+})
+
 // WithoutAssignment returns a setting's value as it may be shown. Crontabs and environment files keep
 // a second assignment on a line as part of the first value, as in "lock: REDLOCK_PASSWORD=sesame".
 // Everything after its equals sign is left out. Without white space before it, only a name that suggests
@@ -35,7 +41,7 @@ func WithoutAssignment(value string) string {
 	if !strings.Contains(value, "=") { // Most values must not cost a regular expression.
 		return value
 	}
-	found := regexp.MustCompile(`(\s|REDLOCK_|(?i:password)|[;,]\w*(PASS|PWD|AUTH|TOKEN|SECRET|URL))[\w-]*\s*=`).FindStringIndex(value)
+	found := assignment().FindStringIndex(value)
 	if found == nil {
 		return value
 	}
