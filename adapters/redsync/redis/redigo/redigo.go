@@ -30,8 +30,8 @@ type Pool interface {
 // A pool that is no [redis.Pool] is used as [driver.Through] describes. So is one whose connections
 // lack [redis.ConnWithTimeout], as a type of your own around a connection may.
 //
-// Select the database in Dial. Those connections get no SELECT that your program sends after Get or
-// in TestOnBorrow, and locks in different databases do not exclude each other.
+// Select the database in Dial. The locks' connections get no SELECT that your program sends after Get
+// or in TestOnBorrow, and locks in different databases do not exclude each other.
 //
 // Dial with [redis.DialKeepAlive] of 15 seconds: the pool's IdleTimeout and TestOnBorrow do not
 // apply, and a router may drop idle connections. If the pool has no DialContext, also set a
