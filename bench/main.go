@@ -2,12 +2,13 @@
 // row are connected first and then take turns, several short rounds each, so that whatever else the machine does
 // meets all of them. It prints a Markdown report, and its progress on standard error.
 //
-//	go run .                        the whole comparison, some minutes
+//	go run .                        the rows of docs/benchmarks.md, some minutes
 //	go run . -quick                 the same, briefly; the figures are only good to see that it works
+//	go run . -rows .                all rows
 //	go run . -rows 'pair|hung'      some rows
 //	go run . -rows '^one-'          1 and 64 goroutines on one node, in about 15 seconds
 //	go run . -list                  what rows there are
-//	go run . -docs ../docs          keep a whole run in benchmarks.md there
+//	go run . -docs ../docs          write the default rows to benchmarks.md there
 //
 // It starts redis-server processes of its own.
 package main
@@ -32,6 +33,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
+// pageRows matches the rows that users decide by, which docs/benchmarks.md shows.
+const pageRows = `^(do-.*|hung-.*|contention-1|tries|stalls|fleet|held)$`
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -47,9 +51,9 @@ func run(ctx context.Context) (err error) {
 		return holdMany(ctx, order)
 	}
 	quick := flag.Bool("quick", false, "use short rounds")
-	pattern := flag.String("rows", "", "run the rows whose key matches this regular expression")
+	pattern := flag.String("rows", pageRows, "run the rows whose key matches this regular expression")
 	list := flag.Bool("list", false, "list the rows")
-	docs := flag.String("docs", "", "keep the report of a whole run in `directory`")
+	docs := flag.String("docs", "", "keep the report of the default rows in `directory`")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
@@ -137,8 +141,8 @@ func run(ctx context.Context) (err error) {
 	switch {
 	case *docs == "":
 		return nil
-	case *quick || *pattern != "":
-		progress("not kept: only a whole run is")
+	case *quick || *pattern != pageRows:
+		progress("not kept: the page needs the default rows, without -quick")
 		return nil
 	}
 	return replaceReport(filepath.Join(*docs, "benchmarks.md"), rep.markdown())
@@ -242,7 +246,8 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 	}
 	return []string{
 		"# Benchmarks", "",
-		"The last whole run of the comparison in [bench/](../bench). Written by " + how + `, up to "Where the time goes".`, "",
+		`Up to "Where the time goes", this page is the output of ` + how + ". [That program](../bench) has further rows, among them",
+		"clusters, fencing, distant nodes, hand-overs and a comparison with etcd. `make bench BENCHFLAGS='-rows .'` prints them all.", "",
 		"- " + began.UTC().Format(time.DateOnly),
 		"- " + machine,
 		"- " + strings.Join(versions, ", "), "",
@@ -256,6 +261,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"tenth larger.", "",
 		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections.",
 			nodeTimeout, lockTTL, idleConns),
-		aboutRueidis, "All else is default.",
+		aboutRueidis, "With *fail-fast*, redsync returns as soon as a quorum has replied, as go-redlock does. All else is default.",
+		"A node that is *away* is behind a proxy that adds that time to each round trip.",
 	}
 }

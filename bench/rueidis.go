@@ -18,8 +18,8 @@ import (
 
 const aboutRueidis = `rueidis pipelines the commands of all goroutines, as go-redlock does. It has one connection to each node
 (` + "`PipelineMultiplex: -1`" + `), which makes its batches largest, and its cache is off. Where the caller has the choice, it gets a
-context that cannot be cancelled, so that a lone caller reads its own reply. *By hand* is no library, but ` + "`SET NX PX`" + ` with a
-random token and a release script on such a client. rueidislock needs the cache, and has ` + "`KeyMajority: 1` and `NoLoopTracking`" + `,
+context that cannot be cancelled, so that a lone caller reads its own reply.
+rueidislock needs the cache, and has ` + "`KeyMajority: 1` and `NoLoopTracking`" + `,
 as its README advises. Every release waits for the server's reply, though rueidislock does not report a failed one.`
 
 func rueidisOption(addrs ...string) rueidis.ClientOption {

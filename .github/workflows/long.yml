@@ -22,7 +22,7 @@ jobs:
           - accidents
           - hour
           - bench-go BENCHFLAGS=-benchtime=1x
-          - bench BENCHFLAGS=-quick
+          - bench BENCHFLAGS='-quick -rows .'
     env:
       REDLOCK_TEST_STRICT: "true" # a test fails if what it needs is missing
     steps:

@@ -199,7 +199,7 @@ func (s *subject) cell(began time.Time) string {
 	for _, at := range s.grants {
 		last, longest = at, max(longest, at.Sub(last))
 	}
-	outage := "never"
+	outage := "for ever"
 	if open := time.Since(last); open < lockTTL {
 		outage = fmt.Sprintf("%.1f s", max(longest, open).Seconds())
 	}

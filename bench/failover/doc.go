@@ -31,7 +31,7 @@
 // spread over one renewal interval. Then the event begins, and for the next 60 s the other client
 // tries a fresh name every 200 ms, without waiting for its earlier attempts. A cell says how many of
 // the four locks are lost, if any, and gives the longest time without a grant of a fresh
-// name. That time includes the failover itself, and is about 0.2 s if nothing fails. "Never" means
+// name. That time includes the failover itself, and is about 0.2 s if nothing fails. "For ever" means
 // that there was no grant in the last 10 s.
 //
 // The rows with a busy CPU last 30 s, and run after the others so as not to disturb them. For each
