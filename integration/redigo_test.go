@@ -18,7 +18,7 @@ func TestTheLineOfTheREADMECuresARetractedRedigo(t *testing.T) {
 	t.Parallel()
 	readme, err := os.ReadFile("../README.md")
 	require.NoError(t, err)
-	advice := regexp.MustCompile("(?s)If the build fails with `(.+?)`.*?`(go mod .+?)`").FindStringSubmatch(string(readme))
+	advice := regexp.MustCompile("(?s)`([\\w.]+ undefined)`.*?`(go mod .+?)`").FindStringSubmatch(string(readme))
 	require.NotNil(t, advice)
 	message, cure := advice[1], advice[2]
 

@@ -174,8 +174,10 @@ func readUnindented(t *testing.T, page string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("..", page))
 	require.NoError(t, err)
-	return regexp.MustCompile(`(?m)^ +`).ReplaceAllString(string(content), "")
+	return unindent(string(content))
 }
+
+func unindent(text string) string { return regexp.MustCompile(`(?m)^ +`).ReplaceAllString(text, "") }
 
 // settings returns the lines of the recipe's redis.conf.
 func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0], "\n") }

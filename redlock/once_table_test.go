@@ -21,37 +21,40 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// tableJob is the window and the length of the job in the guide's table.
+// tableJob is the window and the length of the job in the guide's sum.
 const tableJob = 30 * time.Second
 
-// A jobRecipe is a row of that table.
+// A jobRecipe is a setup to which readers apply that sum.
 type jobRecipe struct {
 	name      string
 	nodes     int
 	variables []string // as export takes them, without the nodes
 }
 
-func jobRecipes(t *testing.T) []jobRecipe {
+// recipeVariables returns the variables under a heading of docs/setup.md.
+func recipeVariables(t *testing.T, heading string) []string {
 	t.Helper()
 	page, err := os.ReadFile("../docs/setup.md")
 	require.NoError(t, err)
-	under := func(heading string) (variables []string) {
-		block := regexp.MustCompile("(?s)## " + heading + "\n.*?```sh\nexport REDLOCK_NODES=.*?\n(.*?)```").FindSubmatch(page)
-		require.NotNil(t, block, heading)
-		return strings.Fields(strings.NewReplacer("export REDLOCK_", "", "'", "").Replace(string(block[1])))
-	}
+	block := regexp.MustCompile("(?s)## " + heading + "\n.*?```sh\nexport REDLOCK_NODES=.*?\n(.*?)```").FindSubmatch(page)
+	require.NotNil(t, block, heading)
+	return strings.Fields(strings.NewReplacer("export REDLOCK_", "", "'", "").Replace(string(block[1])))
+}
+
+func jobRecipes(t *testing.T) []jobRecipe {
+	t.Helper()
 	advised := func(failover time.Duration) []string {
 		ttl := outage.TTLToSurvive(failover).String()
 		return []string{"FAILOVER_GUARD=" + ttl, "TTL=" + ttl, "OUTAGE_TOLERANCE=" + outage.ToleranceFor(failover).String()}
 	}
 	return []jobRecipe{
-		{"three independent servers", 3, under("Three independent servers")},
-		{"one Redis with a replica", 1, under("One Redis")},
+		{"three independent servers", 3, recipeVariables(t, "Three independent servers")},
+		{"one Redis with a replica", 1, recipeVariables(t, "One Redis")},
 		{"one Redis without a replica", 1, []string{"FAILOVER_GUARD=10s", "TTL=10s"}},
-		{"one Redis that fails over by DNS", 1, under("A failover by DNS")},
-		{"Sentinels", 1, under("Sentinels")},
+		{"one Redis that fails over by DNS", 1, recipeVariables(t, "A failover by DNS")},
+		{"Sentinels", 1, recipeVariables(t, "Sentinels")},
 		{"Sentinels with the default `down-after-milliseconds`", 1, advised(outage.OfSentinels(30 * time.Second))},
-		{"Redis Cluster", 1, under("Redis Cluster")},
+		{"Redis Cluster", 1, recipeVariables(t, "Redis Cluster")},
 		{"Redis Cluster with the default `cluster-node-timeout`", 1, advised(outage.OfCluster(15 * time.Second))},
 	}
 }
@@ -65,36 +68,52 @@ const (
 	crashedRun
 )
 
-// shortestInterval is when the lock of a run ends, with at least five seconds to spare, in steps of five.
-func shortestInterval(c *config.Locker, m mishap) time.Duration {
-	const step = 5 * time.Second
+// addedBy returns the two times that a mishap adds to the guide's sum.
+func addedBy(c *config.Locker, m mishap) (first, second time.Duration) {
 	wait, pause, linger := c.Lock.OutageTolerance, c.Node.RestartGuard*5/4, time.Duration(0)
 	if c.Node.FailoverGuard > 0 {
 		pause = connpolicy.Pause(c.Node.FailoverGuard, c.Node.FailoverDelay)
 		linger = connpolicy.Linger(c.Node.FailoverDelay, c.Node.Timeout)
 	}
-	end := tableJob + wait
-	if m >= delayedRun {
-		end += wait + pause
+	switch m {
+	case delayedRun:
+		return wait, pause
+	case crashedRun:
+		return c.Lock.TTL, linger
+	default:
+		return tableJob, wait
 	}
-	if m >= crashedRun {
-		end += c.Lock.TTL + linger
-	}
-	return (end + 2*step - 1).Truncate(step)
 }
 
-func TestTheGuidesTableForJobsFollowsFromTheRecipes(t *testing.T) {
-	table := "| recipe | TTL and guard | flags beside `--once` | interval without a fault | after a failover | after a failover and a crash |\n|---|--:|---|--:|--:|--:|\n"
-	for _, r := range jobRecipes(t) {
-		export(t, append(r.variables, "NODES=a:1")...)
-		c := node.SetOf(lockerFromEnv(t)).Locker
-		table += fmt.Sprintf("| %s | %v s | `--long-window --wait %vs` | %v s | %v s | %v s |\n", r.name, c.Lock.TTL.Seconds(), c.Lock.OutageTolerance.Seconds(),
-			shortestInterval(c, noMishap).Seconds(), shortestInterval(c, delayedRun).Seconds(), shortestInterval(c, crashedRun).Seconds())
+// endOfLock returns when the lock of a run ends, counted from when the run was due.
+func endOfLock(c *config.Locker, worst mishap) (end time.Duration) {
+	for m := range worst + 1 {
+		first, second := addedBy(c, m)
+		end += first + second
 	}
+	return end
+}
+
+// shortestInterval is when the lock of a run ends, with at least five seconds to spare, in steps of five.
+func shortestInterval(c *config.Locker, m mishap) time.Duration {
+	const step = 5 * time.Second
+	return (endOfLock(c, m) + 2*step - 1).Truncate(step)
+}
+
+func TestTheGuidesSumForJobsFollowsFromTheRecipe(t *testing.T) {
+	export(t, append(recipeVariables(t, "One Redis"), "NODES=a:1")...)
+	c := node.SetOf(lockerFromEnv(t)).Locker
 	guide, err := os.ReadFile("../docs/guide.md")
 	require.NoError(t, err)
-	if !strings.Contains(string(guide), table+"\n") {
-		t.Errorf("docs/guide.md needs this table:\n%s", table)
+	rows := regexp.MustCompile(`(?m)^\|.* s \|$`).FindAllString(string(guide), -1)
+	require.Len(t, rows, int(crashedRun)+1, "the rows that end with an interval")
+	for m := range crashedRun + 1 {
+		first, second := addedBy(c, m)
+		var want []string
+		for _, d := range []time.Duration{first, second, endOfLock(c, m), shortestInterval(c, m)} {
+			want = append(want, fmt.Sprint(d.Round(100*time.Millisecond).Seconds(), " s"))
+		}
+		assert.Equal(t, want, regexp.MustCompile(`[\d.]+ s\b`).FindAllString(rows[m], -1))
 	}
 }
 

@@ -66,7 +66,6 @@ func TestTheShellRecipesInTheDocumentsRunTheirProgramOnce(t *testing.T) {
 			script(program, "echo ran")
 			script(program+".sh", "echo ran")
 
-			busy := strings.NewReplacer("/usr/local/bin/", "./", "--once 50s", "--once 50s --wait 20s") // ten machines are one here
 			machines := 1
 			if strings.Contains(line, "--once") {
 				machines = 10
@@ -75,7 +74,7 @@ func TestTheShellRecipesInTheDocumentsRunTheirProgramOnce(t *testing.T) {
 			outputs := make([]string, machines)
 			for i := range machines {
 				all.Go(func() {
-					cmd := exec.CommandContext(t.Context(), "sh", "-c", busy.Replace(line))
+					cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(line, "/usr/local/bin/", "./"))
 					cmd.Dir = dir
 					cmd.Env = append(slices.Clone(self.Env), "PATH="+dir+":"+os.Getenv("PATH"))
 					out, err := cmd.CombinedOutput()
@@ -97,7 +96,7 @@ func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
 	}
 	t.Parallel()
 	line, env := crontab(t)
-	scale := strings.NewReplacer("=10s", "=5s", "/usr/local/bin/nightly", "echo ran").Replace
+	scale := strings.NewReplacer("=30s", "=5s", "/usr/local/bin/nightly", "echo ran").Replace
 	args, env := strings.Fields(scale(line))[1:], strings.Fields(scale(strings.Join(env, " ")))
 	cluster := redlocktest.Start(t, 1)
 	for _, night := range []string{"the first use", "a failover"} {

@@ -17,7 +17,7 @@ import (
 
 // inSafeOrder is part of each fix that lengthens a guard. In another order, one client's TTL can exceed
 // another's guard, and a lock can get two holders.
-const inSafeOrder = "take the steps of " + manual + "operations.md#setting-up-nodes"
+const inSafeOrder = "take the steps of " + manual + "operations.md#changing-the-guard-or-the-ttl"
 
 // shortestGuard returns 0 without a guard.
 func shortestGuard(c *config.Locker) (shortest time.Duration) {

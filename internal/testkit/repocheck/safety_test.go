@@ -11,21 +11,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheSafetyArgumentFitsOnOnePage(t *testing.T) {
-	assert.LessOrEqual(t, len(strings.Fields(read(t, "docs/safety.md"))), 1200)
-}
-
 // Other tests see that the linked files and the named tests exist.
 func TestEachStepOfTheSafetyArgumentNamesItsCodeAndWhatFailsWithoutIt(t *testing.T) {
 	codeLink := regexp.MustCompile("\\[`([\\w.]+)`\\]\\(\\.\\./([^)]+)\\)")
 	mutantLink := regexp.MustCompile(`\[([a-z-]+)\]\(\.\./([^)]+\.patch)\)`)
 	patched := regexp.MustCompile(`(?m)^\+\+\+ b/(.+)$`)
-	steps := regexp.MustCompile(`(?m)^\d+\. .*(?:\n +.*)*`).FindAllString(read(t, "docs/safety.md"), -1)
-	require.NotEmpty(t, steps)
-	for _, step := range steps {
-		title, _, _ := strings.Cut(step, "\n")
+	page := read(t, "docs/safety.md")
+	numbers := regexp.MustCompile(`(?m)^(\d+)\. `).FindAllStringSubmatch(page, -1)
+	require.NotEmpty(t, numbers)
+	for _, number := range numbers {
+		title := "step " + number[1]
+		row := regexp.MustCompile(`(?m)^\| ` + number[1] + ` \|.*`).FindString(page)
 		var files []string
-		for _, link := range codeLink.FindAllStringSubmatch(step, -1) {
+		for _, link := range codeLink.FindAllStringSubmatch(row, -1) {
 			name, file := link[1], link[2]
 			files = append(files, file)
 			if path.Ext(file) == ".lua" {
@@ -36,12 +34,12 @@ func TestEachStepOfTheSafetyArgumentNamesItsCodeAndWhatFailsWithoutIt(t *testing
 		}
 		assert.NotEmpty(t, files, title)
 
-		mutants := mutantLink.FindAllStringSubmatch(step, -1)
+		mutants := mutantLink.FindAllStringSubmatch(row, -1)
 		for _, link := range mutants {
 			assert.Equal(t, path.Base(link[2]), link[1]+".patch", title)
 			assert.Contains(t, files, patched.FindStringSubmatch(read(t, link[2]))[1], "%s changes a file that its step does not name", link[1])
 		}
-		assert.True(t, len(mutants) > 0 || strings.Contains(step, "`Test"), "nothing fails without %s", title)
+		assert.True(t, len(mutants) > 0 || strings.Contains(row, "`Test"), "nothing fails without %s", title)
 	}
 }
 

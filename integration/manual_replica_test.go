@@ -1,0 +1,80 @@
+//go:build linux
+
+package integration_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+)
+
+// The guide's examples begin in an outage of ten seconds, after which the guard pauses.
+func TestTheGuidesExamplesOutlastAnOutageAndAPause(t *testing.T) {
+	t.Parallel()
+	r, master := startMasterWithReplica(t)
+	readme := blocksOf(t, "../README.md", "Take a lock")["go"]
+	require.Len(t, readme, 2, "the program, and its call of NewFromEnv")
+	first := withLocker(t, readme[0], readme[1])
+	var programs []string
+	for _, block := range codeBlock.FindAllStringSubmatch(readUnindented(t, "docs/guide.md"), -1) {
+		if block[1] == "go" {
+			program := filepath.Join(r.dir, fmt.Sprint("example", len(programs)))
+			compile(t, withFragment(t, first, block[2]), program)
+			programs = append(programs, program)
+		}
+	}
+	require.NotEmpty(t, programs)
+
+	require.NoError(t, master.Kill())
+	var running sync.WaitGroup
+	for _, program := range programs {
+		running.Go(func() {
+			out, err := r.shell(program)
+			assert.NoError(t, err, out)
+			assert.Regexp(t, `(?m)^(charge|sending invoices|transfer|search)$`, out, "the work has not run")
+		})
+	}
+	time.Sleep(10 * time.Second)
+	assert.NoError(t, master.Restart())
+	running.Wait()
+}
+
+func TestTheManualShowsWhatCheckPrints(t *testing.T) {
+	t.Parallel()
+	r, _ := startMasterWithReplica(t)
+	samples := blocksOf(t, "setup.md", "Verifying a setup")["text"]
+	require.Len(t, samples, 2)
+	r.requirePrinted("unset REDLOCK_{FAILOVER_GUARD,TTL,OUTAGE_TOLERANCE}; redlock check", samples[0])
+	r.requirePrinted("redlock check", samples[1])
+	r.requirePrinted("redlock check", blocksOf(t, "../README.md", "Before production")["text"][0])
+}
+
+// startMasterWithReplica follows the recipe for one Redis, but without TLS and a password.
+func startMasterWithReplica(t *testing.T) (*recipe, *servers.Server) {
+	t.Helper()
+	r := readRecipe(t, "One Redis")
+	master, err := r.lab.Server(r.settings()...)
+	require.NoError(t, err)
+	_, err = r.lab.Replica(master, r.settings()...)
+	require.NoError(t, err)
+	r.local = strings.NewReplacer("rediss://:PASSWORD@", "redis://", "redis.example.com:6379", master.Addr())
+	return r, master
+}
+
+// requirePrinted repeats a line until its output has all parts of a sample. An ellipsis separates the parts.
+func (r *recipe) requirePrinted(line, sample string) {
+	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
+		out, _ := r.shell(line)
+		for part := range strings.SplitSeq(r.local.Replace(sample), "…\n") {
+			assert.Contains(c, unindent(out), part)
+		}
+	}, time.Minute+eventually, time.Second) // The minute is for the guard's first pause.
+}
