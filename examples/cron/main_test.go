@@ -17,7 +17,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
+func TestTheJobRunsOnceOnFiveInstances(t *testing.T) {
 	var output bytes.Buffer
 	log.SetOutput(&output)
 	synctest.Test(t, func(t *testing.T) {
@@ -27,17 +27,17 @@ func TestTheJobRunsOnceOnFiveReplicas(t *testing.T) {
 		const guard = 10 * time.Second // On new nodes it delays the job by as much.
 		ctx, cancel := context.WithTimeout(t.Context(), guard+10*time.Second)
 		defer cancel()
-		var late *redlock.Locker // as if the clock of its replica were behind
-		var replicas sync.WaitGroup
+		var late *redlock.Locker // as if the clock of its instance were behind
+		var instances sync.WaitGroup
 		for range 5 {
 			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithFailoverGuard(guard))
 			require.NoError(t, err)
 			defer locker.Close()
 			late = locker
-			replicas.Go(func() { assert.NoError(t, schedule(ctx, locker)) })
+			instances.Go(func() { assert.NoError(t, schedule(ctx, locker)) })
 		}
-		replicas.Wait()
-		onOneReplica(t.Context(), late, "report", 10*time.Second)
+		instances.Wait()
+		onOneInstance(t.Context(), late, "report", 10*time.Second)
 	})
 	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
 	require.Contains(t, output.String(), "writes the report")
