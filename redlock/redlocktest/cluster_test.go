@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/base/sockerr"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -132,10 +132,10 @@ func TestCloseEndsEverythingAndForGood(t *testing.T) {
 			assert.Empty(t, c.Node(i).Keys())
 			require.ErrorContains(t, c.Node(i).Restart(), "closed")
 			_, err := c.Dial(t.Context(), "tcp", c.Node(i).Addr())
-			require.ErrorIs(t, err, syscall.ECONNREFUSED)
+			require.True(t, sockerr.Refused(err), "got %v", err)
 		}
 		_, err := hung.Receive()
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.True(t, sockerr.Reset(err), "got %v", err)
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/base/sockerr"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -113,9 +113,9 @@ func TestAStoppedNodeResetsItsConnectionsAndRefusesNewOnes(t *testing.T) {
 		assert.Zero(t, c.Node(0).Connections())
 
 		_, err := conn.Receive()
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.True(t, sockerr.Reset(err), "got %v", err)
 		_, err = tryDial(t, c, 0)
-		require.ErrorIs(t, err, syscall.ECONNREFUSED)
+		require.True(t, sockerr.Refused(err), "got %v", err)
 	})
 }
 
@@ -165,7 +165,7 @@ func TestRestartEmptyForgetsDataAndScripts(t *testing.T) {
 
 		require.NoError(t, n.RestartEmpty()) // a running node is stopped first
 		_, err := conn.Receive()
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.True(t, sockerr.Reset(err), "got %v", err)
 		assert.Equal(t, addr, n.Addr())
 		assert.Empty(t, n.Keys())
 		_, err = dial(t, c, 0).Do("EVALSHA", sha, 0)

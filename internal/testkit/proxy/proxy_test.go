@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"syscall"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/base/sockerr"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -160,7 +160,7 @@ func TestARequestWhoseReplyIsDroppedIsExecuted(t *testing.T) {
 	got, err := io.ReadAll(raw)
 	assert.Empty(t, got, "after a loss a connection must end, not go on with a gap")
 	if err != nil {
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.True(t, sockerr.Reset(err), "got %v", err)
 	}
 	ping(t, p)
 }
@@ -187,7 +187,7 @@ func TestResetInReplyPassesSoManyBytesAndThenResets(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, raw.SetReadDeadline(time.Now().Add(5*time.Second)))
 		got, err := io.ReadAll(raw)
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.True(t, sockerr.Reset(err), "got %v", err)
 		assert.Equal(t, "+OK", string(got))
 		require.NoError(t, raw.Close())
 	}
@@ -218,7 +218,7 @@ func TestRefuseRefusesUntilHealedAtTheSameAddress(t *testing.T) {
 		p.Refuse()
 		requireEnded(t, conn)
 		_, err = net.Dial("tcp", addr)
-		require.ErrorIs(t, err, syscall.ECONNREFUSED)
+		require.True(t, sockerr.Refused(err), "got %v", err)
 		p.Refuse() // twice is no error
 		p.Heal()
 		ping(t, p)
