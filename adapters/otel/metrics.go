@@ -148,9 +148,10 @@ func (m *metrics) changed(e redlock.NodeChanged) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := m.nodes[e.Node]
-	if e.Kind == pool.Quarantined {
+	switch e.Kind {
+	case pool.Quarantined:
 		h.quarantineEnd = time.Now().Add(e.For)
-	} else {
+	case pool.Connected, pool.Failed:
 		h.down = e.Kind == pool.Failed
 	}
 	m.nodes[e.Node] = h

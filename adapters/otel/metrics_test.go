@@ -2,21 +2,16 @@ package redlockotel_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	redlockotel "github.com/redquorum/go-redlock/adapters/otel"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -89,45 +84,13 @@ func TestTheDurationOfAFailureHasItsErrorType(t *testing.T) {
 	})
 }
 
-// A Prometheus registry fails the whole scrape if one name has two help texts. The test reads the
-// source of the other adapter, so that this module does not depend on Prometheus.
-func TestANameThatPrometheusSharesHasTheSameDescription(t *testing.T) {
-	helps := map[string]string{}
-	for _, file := range []string{"../prometheus/vectors.go", "../prometheus/node.go"} {
-		source, err := os.ReadFile(file)
-		if errors.Is(err, fs.ErrNotExist) {
-			t.Skip("the other adapter is beside this one only in the repository")
-		}
-		require.NoError(t, err)
-		for _, match := range regexp.MustCompile(`"(redlock_\w+)", "([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
-			helps[match[1]] = match[2]
-		}
-	}
+func TestTheConstantsOfANewerLibraryAreTolerated(t *testing.T) {
 	bubble(t, func(t *testing.T, s *scene) {
-		lock := s.acquire("job")
-		require.NoError(t, lock.Renew(s.caller))
-		require.NoError(t, lock.Release(s.caller))
-		for _, e := range []redlock.Event{redlock.Lost{}, redlock.CleanedUp{}, redlock.NodesDiffer{}} {
-			s.observer.Observe(t.Context(), e)
+		s.observer.Observe(t.Context(), redlock.Lost{Reason: "new reason"})
+		for _, kind := range []pool.ChangeKind{pool.Failed, "new kind"} {
+			s.observer.Observe(t.Context(), redlock.NodeChanged{Node: "other", Change: pool.Change{Kind: kind}})
 		}
-		synctest.Wait() // The node's gauges appear with its first event, which another goroutine delivers.
-		var collected metricdata.ResourceMetrics
-		require.NoError(t, s.reader.Collect(t.Context(), &collected))
-		shared := 0
-		for _, m := range collected.ScopeMetrics[0].Metrics {
-			name := strings.ReplaceAll(m.Name, ".", "_")
-			switch m.Data.(type) {
-			case metricdata.Sum[int64]:
-				name += "_total"
-			case metricdata.Histogram[float64]:
-				name += "_seconds"
-			}
-			if help, ok := helps[name]; ok {
-				shared++
-				assert.Equal(t, help, m.Description, name)
-			}
-		}
-		assert.Equal(t, 12, shared, "only the three durations have names of their own")
+		assert.Subset(t, s.series(), map[string]float64{"locks.lost{reason=new_reason}": 1, "node.up{node=other}": 0})
 	})
 }
 

@@ -79,9 +79,7 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 		if e.Reason == redlock.LossFoundAtRelease {
 			return // It is counted with the ReleaseDone that follows.
 		}
-		s := c.names.get(e.Names)
-		s.losses[e.Reason].Inc()
-		s.hold.Observe(e.Held.Seconds())
+		c.names.get(e.Names).lost(e.Reason, e.Held)
 	case redlock.ReleaseDone:
 		c.released(e)
 	case redlock.CleanedUp:
@@ -89,9 +87,10 @@ func (c *Collector) Observe(_ context.Context, e redlock.Event) {
 	case redlock.NodesDiffer:
 		c.differ.Inc()
 	case redlock.NodeChanged:
-		if e.Kind == pool.Quarantined {
+		switch e.Kind {
+		case pool.Quarantined:
 			c.nodes.get(e.Node).quarantine(c.nodes.now() + e.For)
-		} else {
+		case pool.Connected, pool.Failed:
 			c.nodes.get(e.Node).setUp(e.Kind == pool.Connected)
 		}
 	}

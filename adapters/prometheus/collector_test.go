@@ -293,3 +293,17 @@ func BenchmarkObserve(b *testing.B) {
 		})
 	}
 }
+
+func TestTheConstantsOfANewerLibraryAreTolerated(t *testing.T) {
+	c, read := newCollector(t)
+	c.Observe(t.Context(), redlock.Lost{Reason: "new reason"})
+	c.Observe(t.Context(), redlock.RenewDone{Votes: []redlock.NodeError{{Addr: "n", Vote: redlock.VoteUnknown + 1}}})
+	for _, kind := range []pool.ChangeKind{pool.Connected, "new kind"} {
+		c.Observe(t.Context(), redlock.NodeChanged{Node: "n", Change: pool.Change{Kind: kind}})
+	}
+	assert.Subset(t, read.all(), map[string]float64{
+		"redlock_locks_lost_total{reason=new_reason}": 1,
+		"redlock_votes_total{node=n,vote=unknown}":    1,
+		"redlock_node_up{node=n}":                     1,
+	})
+}

@@ -51,6 +51,7 @@ type series struct {
 	releases             [len(releaseResults)]prometheus.Counter
 	wait, hold, validity prometheus.Observer
 	losses               map[redlock.LossReason]prometheus.Counter
+	newerLosses          *prometheus.CounterVec
 }
 
 func (s *series) acquired(r result, waited time.Duration, shared bool) {
@@ -59,6 +60,15 @@ func (s *series) acquired(r result, waited time.Duration, shared bool) {
 		s.shared[r].Inc()
 	}
 	s.wait.Observe(waited.Seconds())
+}
+
+func (s *series) lost(reason redlock.LossReason, held time.Duration) {
+	counter, known := s.losses[reason]
+	if !known { // The library may be newer than this adapter.
+		counter = s.newerLosses.WithLabelValues(strings.ReplaceAll(string(reason), " ", "_"))
+	}
+	counter.Inc()
+	s.hold.Observe(held.Seconds())
 }
 
 // get returns the time series for the names of a lock.
@@ -102,10 +112,11 @@ func (n *names) of(locked []string) string {
 // was, a rate does not see the first that is counted.
 func (v *vectors) series(label string) *series {
 	s := &series{
-		wait:     v.wait.WithLabelValues(label),
-		hold:     v.hold.WithLabelValues(label),
-		validity: v.validity.WithLabelValues(label),
-		losses:   make(map[redlock.LossReason]prometheus.Counter),
+		wait:        v.wait.WithLabelValues(label),
+		hold:        v.hold.WithLabelValues(label),
+		validity:    v.validity.WithLabelValues(label),
+		losses:      make(map[redlock.LossReason]prometheus.Counter),
+		newerLosses: v.losses.MustCurryWith(prometheus.Labels{"name": label}),
 	}
 	for i, r := range results {
 		s.acquisitions[i] = v.acquisitions.WithLabelValues(label, r)

@@ -102,7 +102,7 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 	n.size.Store(int32(len(votes)))
 	for i := range votes {
 		v, node := &votes[i], n.get(votes[i].Addr)
-		node.votes[v.Vote].Inc()
+		node.votes[min(v.Vote, redlock.VoteUnknown)].Inc() // A newer library may have more votes.
 		if v.Vote == redlock.VoteFailed || v.Vote == redlock.VoteUnknown {
 			node.errors[kindOf(v.Err)].Inc()
 		}
