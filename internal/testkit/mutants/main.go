@@ -172,7 +172,7 @@ func firstRed(ctx context.Context, dir string, packages []string) (red, text str
 // test runs the tests of a package whose names match, and returns the first that
 // fails.
 func test(ctx context.Context, dir, pkg, run string) (red, text string) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-failfast", "-vet=off", "-timeout", testTimeout.String(), "-run", run, ".")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-failfast", "-vet=off", "-timeout", testTimeout.String(), "-run", run, ".")
 	cmd.Dir = filepath.Join(dir, pkg)          // It may be a module of its own.
 	cmd.Env = append(os.Environ(), "GOGC=400") // as the Makefile does
 	out, err := cmd.CombinedOutput()
