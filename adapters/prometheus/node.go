@@ -102,7 +102,11 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 	n.size.Store(int32(len(votes)))
 	for i := range votes {
 		v, node := &votes[i], n.get(votes[i].Addr)
-		node.votes[min(v.Vote, redlock.VoteUnknown)].Inc() // A newer library may have more votes.
+		vote := v.Vote
+		if int(vote) >= len(node.votes) { // The library may be newer than this adapter.
+			vote = redlock.VoteUnknown
+		}
+		node.votes[vote].Inc()
 		if v.Vote == redlock.VoteFailed || v.Vote == redlock.VoteUnknown {
 			node.errors[kindOf(v.Err)].Inc()
 		}
