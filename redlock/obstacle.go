@@ -45,6 +45,9 @@ func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
 		r.logVote(node, vote)
 		return false
 	}
+	if errors.Is(result.Err, pool.ErrUnwanted) {
+		return false // This is usual once a quorum has decided, so it must not cost the allocations below.
+	}
 	code, _, _ := strings.Cut(refusal.Text(result.Err), " ")
 	met := &obstacle{key: r.lock.keys[0], op: op, cause: obstacleCause{code: code}}
 	switch why := refusal.WhyUnverified(result.Err); {
