@@ -62,7 +62,9 @@ func TestAProxyThatClaimsNoClusterIsNotAskedForASlotMap(t *testing.T) {
 	t.Parallel()
 	cluster, err := servers.For(t).Cluster(1, 0, login)
 	require.NoError(t, err)
-	proxy := &mock{info: map[string]string{"redis_mode": "standalone", "cluster_enabled": "0"}, unknown: []string{"DBSIZE"}}
+	// Valkey has server_mode in place of redis_mode.
+	standalone := map[string]string{"redis_mode": "standalone", "server_mode": "standalone", "cluster_enabled": "0"}
+	proxy := &mock{info: standalone, unknown: []string{"DBSIZE"}}
 	behind := cluster.Shards[0].Master
 	l := lockerAt(t, "redis://:"+password+"@"+proxy.start(t, []*servers.Server{behind}))
 	_, err = behind.Do("CONFIG", "RESETSTAT")
