@@ -105,7 +105,9 @@ func TestTheGuidesSumForJobsFollowsFromTheRecipe(t *testing.T) {
 	c := node.SetOf(lockerFromEnv(t)).Locker
 	guide, err := os.ReadFile("../docs/guide.md")
 	require.NoError(t, err)
-	rows := regexp.MustCompile(`(?m)^\|.* s \|$`).FindAllString(string(guide), -1)
+	_, section, _ := strings.Cut(string(guide), "# How often a job can run\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	rows := regexp.MustCompile(`(?m)^\|.* s \|$`).FindAllString(section, -1)
 	require.Len(t, rows, int(crashedRun)+1, "the rows that end with an interval")
 	for m := range crashedRun + 1 {
 		first, second := addedBy(c, m)

@@ -21,8 +21,7 @@ func TestTheReferenceHasARowForEachFindingOfCheck(t *testing.T) {
 		}
 	}
 
-	_, table, _ := strings.Cut(read(t, "docs/reference.md"), "| finding | what is wrong |\n")
-	table, _, _ = strings.Cut(table, "\n\n")
+	table := sectionOf(t, "docs/reference.md", "What check finds")
 	var documented []string
 	for _, cell := range regexp.MustCompile("(?m)^\\| `(.*?)` \\|").FindAllStringSubmatch(table, -1) {
 		documented = append(documented, strings.Split(cell[1], "`, `")...)
