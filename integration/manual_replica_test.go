@@ -35,16 +35,16 @@ func TestTheGuidesExamplesOutlastAnOutageAndAPause(t *testing.T) {
 
 	require.NoError(t, master.Kill())
 	var running sync.WaitGroup
+	defer running.Wait()
 	for _, program := range programs {
 		running.Go(func() {
 			out, err := r.shell(program)
-			assert.NoError(t, err, out)
 			assert.Regexp(t, `(?m)^(charge|sending invoices|transfer|search)$`, out, "the work has not run")
+			assert.NoError(t, err, out)
 		})
 	}
 	time.Sleep(10 * time.Second)
-	assert.NoError(t, master.Restart())
-	running.Wait()
+	require.NoError(t, master.Restart())
 }
 
 func TestTheManualShowsWhatCheckPrints(t *testing.T) {
