@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
@@ -47,6 +48,14 @@ func failoverOf(servers []*server) failoverTime {
 		}
 	}
 	return f
+}
+
+// canFailOver reports whether anything suggests that a master can be replaced, even if nothing shows
+// how long that takes.
+func canFailOver(servers []*server) bool {
+	return slices.ContainsFunc(servers, func(n *server) bool {
+		return n.mayFailOver() || n.Watchers > 0 || n.config.Node.FailoverDelay > 0
+	})
 }
 
 func (f failoverTime) outlastsHolder(ttl time.Duration) bool { return outage.Survived(ttl) < f.known }
