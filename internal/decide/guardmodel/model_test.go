@@ -22,7 +22,13 @@ type model struct {
 	ttl, guard, delay time.Duration
 	failovers         int
 	may               hazards
+	slowBy            permille // how much slower than the servers' clocks all others run
 }
+
+type permille int
+
+// slowest is the limit of assumption A1.
+const slowest permille = 160
 
 type hazards uint
 
@@ -39,8 +45,10 @@ const (
 
 func (m model) has(h hazards) bool { return m.may&h != 0 }
 
-// All times are those of the servers. At worst, every other clock is as slow as assumption A1 allows.
-func onSlowClock(d time.Duration) time.Duration { return d * 100 / 84 }
+// onSlowClock converts a time on another clock. All times of the model are those of the servers.
+func (m model) onSlowClock(d time.Duration) time.Duration {
+	return d * 1000 / time.Duration(1000-m.slowBy)
+}
 
 func (m model) pause() time.Duration { return connpolicy.Pause(m.guard, m.delay) }
 
@@ -49,15 +57,15 @@ func (m model) keyLasts() time.Duration {
 }
 
 func (m model) validity() time.Duration {
-	return onSlowClock(m.ttl - clock.Drift(m.ttl, redlock.DefaultDriftFactor))
+	return m.onSlowClock(m.ttl - clock.Drift(m.ttl, redlock.DefaultDriftFactor))
 }
 
 // overlap is for how long clients can use a master after one has reached the next (step 8).
 func (m model) overlap() time.Duration {
 	if m.has(slowAddress) {
-		return onSlowClock(2*m.delay + connpolicy.ProofLasts)
+		return m.onSlowClock(2*m.delay + connpolicy.ProofLasts)
 	}
-	return onSlowClock(m.delay + connpolicy.ProofLasts)
+	return m.onSlowClock(m.delay + connpolicy.ProofLasts)
 }
 
 const maxMasters = 5

@@ -25,9 +25,9 @@ func TestTheGuardKeepsOneHolderWithinItsConditions(t *testing.T) {
 	for delay, margin := range margins {
 		for ttl, failovers := range failoversByTTL {
 			for name, m := range map[string]model{
-				"one node, a pause between failovers": {ttl, ttl, delay, failovers, staleServer | youngerKey | stalls},
-				"one node, a longer guard":            {ttl, ttl + margin, delay, failovers, quickFailovers | staleServer | youngerKey | stalls},
-				"any nodes, no key comes back":        {ttl, ttl, delay, failovers, otherNodes | quickFailovers},
+				"one node, a pause between failovers": {ttl, ttl, delay, failovers, staleServer | youngerKey | stalls, slowest},
+				"one node, a longer guard":            {ttl, ttl + margin, delay, failovers, quickFailovers | staleServer | youngerKey | stalls, slowest},
+				"any nodes, no key comes back":        {ttl, ttl, delay, failovers, otherNodes | quickFailovers, slowest},
 			} {
 				t.Run(fmt.Sprintf("%s, TTL %v, delay %v", name, ttl, delay), func(t *testing.T) { assert.Empty(t, m.search()) })
 			}
@@ -40,15 +40,15 @@ func TestEachConditionOfTheGuardIsNeeded(t *testing.T) {
 	const ttl = 30 * time.Second
 	for delay, margin := range margins {
 		for name, m := range map[string]model{
-			"a guard below the TTL":                     {ttl, ttl - margin, delay, 1, 0},
-			"a slow address":                            {ttl, ttl + margin, delay, 1, slowAddress},
-			"late grants":                               {ttl, ttl + margin, delay, 1, lateGrants},
-			"back to a master that was not demoted":     {ttl, ttl + margin, delay, 2, undemotedMaster},
-			"quickly on to a stale server":              {ttl, ttl, delay, 2, quickFailovers | staleServer},
-			"quickly on to a clock that is behind":      {ttl, ttl, delay, 2, quickFailovers | youngerKey},
-			"a margin of only the delay and a second":   {ttl, ttl + delay + time.Second, delay, 2, quickFailovers | staleServer},
-			"several nodes, a clock that is behind":     {ttl, ttl + margin, delay, 1, otherNodes | youngerKey},
-			"several nodes, a stall and a stale server": {ttl, ttl + margin, delay, 2, otherNodes | stalls | staleServer},
+			"a guard below the TTL":                     {ttl, ttl - margin, delay, 1, 0, slowest},
+			"a slow address":                            {ttl, ttl + margin, delay, 1, slowAddress, slowest},
+			"late grants":                               {ttl, ttl + margin, delay, 1, lateGrants, slowest},
+			"back to a master that was not demoted":     {ttl, ttl + margin, delay, 2, undemotedMaster, slowest},
+			"quickly on to a stale server":              {ttl, ttl, delay, 2, quickFailovers | staleServer, slowest},
+			"quickly on to a clock that is behind":      {ttl, ttl, delay, 2, quickFailovers | youngerKey, slowest},
+			"a margin of only the delay and a second":   {ttl, ttl + delay + time.Second, delay, 2, quickFailovers | staleServer, slowest},
+			"several nodes, a clock that is behind":     {ttl, ttl + margin, delay, 1, otherNodes | youngerKey, slowest},
+			"several nodes, a stall and a stale server": {ttl, ttl + margin, delay, 2, otherNodes | stalls | staleServer, slowest},
 		} {
 			t.Run(fmt.Sprintf("%s, delay %v", name, delay), func(t *testing.T) {
 				way := m.search()
@@ -56,5 +56,37 @@ func TestEachConditionOfTheGuardIsNeeded(t *testing.T) {
 				t.Log(way)
 			})
 		}
+	}
+}
+
+// These are the figures of "A second failover" in docs/setup.md.
+func TestASecondFailoverHarmsTheRecipesOnlyOnSlowClocks(t *testing.T) {
+	const s = time.Second
+	for name, test := range map[string]struct {
+		ttl, guard, delay time.Duration
+		safeUpTo          permille
+	}{
+		"one Redis and a cluster": {30 * s, 30 * s, 2 * s, 82},
+		"a failover by DNS":       {90 * s, 90 * s, 20 * s, 3},
+		"Sentinels":               {20 * s, 30 * s, 2 * s, slowest},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := model{test.ttl, test.guard, test.delay, 2, quickFailovers | staleServer | youngerKey | stalls, test.safeUpTo}
+			assert.Empty(t, m.search())
+			if m.slowBy < slowest {
+				m.slowBy++
+				assert.NotEmpty(t, m.search())
+			}
+		})
+	}
+}
+
+func TestASecondFailoverHarmsAShortTTLEvenOnTrueClocks(t *testing.T) {
+	for delay, shortestSafe := range map[time.Duration]time.Duration{connpolicy.DefaultDelay: 13 * time.Second, 20 * time.Second: 88 * time.Second} {
+		search := func(ttl time.Duration) string {
+			return model{ttl, ttl, delay, 2, quickFailovers | staleServer | youngerKey | stalls, 0}.search()
+		}
+		assert.Empty(t, search(shortestSafe), delay)
+		assert.NotEmpty(t, search(shortestSafe-time.Second), delay)
 	}
 }
