@@ -4,6 +4,8 @@ package integration_test
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -45,6 +48,69 @@ func TestTheGuidesExamplesOutlastAnOutageAndAPause(t *testing.T) {
 	}
 	time.Sleep(10 * time.Second)
 	require.NoError(t, master.Restart())
+}
+
+// Cron starts new processes, which have never seen a master at their address.
+func TestTheManualsCrontabRunsItsJobOnceThoughTheAddressLeadsToAReplica(t *testing.T) {
+	t.Parallel()
+	for name, demoted := range map[string]bool{"before its promotion": false, "after a demotion": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, err := servers.For(t).Group("locks", 1, 0)
+			require.NoError(t, err)
+			successor := g.Replicas[0]
+			replica := successor
+			if demoted {
+				swapRoles(t, g.Master, successor)
+				replica = g.Master
+			}
+			address := proxy.Front(t, []string{replica.Addr()})[0]
+			runs := filepath.Join(t.TempDir(), "runs")
+
+			var machines sync.WaitGroup
+			defer machines.Wait()
+			for range 3 {
+				line := crontabLine(t, address.Addr(), "sh -c 'echo ran >>"+runs+"'")
+				machines.Go(func() {
+					out, failed := line.CombinedOutput()
+					assert.NoError(t, failed, "%s", out)
+				})
+			}
+			time.Sleep(6 * time.Second) // The failover outlasts the default tolerance, but not the line's wait.
+			if demoted {
+				address.Retarget(successor.Addr())
+			} else {
+				swapRoles(t, g.Master, successor)
+			}
+			machines.Wait()
+
+			written, err := os.ReadFile(runs)
+			require.NoError(t, err)
+			assert.Equal(t, "ran\n", string(written))
+		})
+	}
+}
+
+func swapRoles(t *testing.T, master, replica *servers.Server) {
+	t.Helper()
+	_, err := replica.Do("REPLICAOF", "NO", "ONE")
+	require.NoError(t, err)
+	host, port, _ := strings.Cut(replica.Addr(), ":")
+	_, err = master.Do("REPLICAOF", host, port)
+	require.NoError(t, err)
+}
+
+// crontabLine returns the command of the manual's crontab, with its variables alone.
+func crontabLine(t *testing.T, addr, job string) *exec.Cmd {
+	t.Helper()
+	path, err := command()
+	require.NoError(t, err)
+	local := strings.NewReplacer("redis:6379", addr, "/usr/local/bin/nightly", job, "PATH=", "PATH="+filepath.Dir(path)+":")
+	variables, line, found := strings.Cut(local.Replace(blocksOf(t, "command.md", "Scheduled jobs")[""][0]), "0 3 * * *")
+	require.True(t, found, "the crontab has another schedule")
+	shell := exec.CommandContext(t.Context(), "sh", "-c", line)
+	shell.Env = strings.Split(strings.TrimSpace(variables), "\n")
+	return shell
 }
 
 func TestTheManualShowsWhatCheckPrints(t *testing.T) {

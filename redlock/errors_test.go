@@ -19,7 +19,6 @@ import (
 
 // permanent are answers that waiting does not change.
 var permanent = []string{
-	"READONLY You can't write against a read only replica.",
 	"NOAUTH Authentication required.",
 	"WRONGPASS invalid username-password pair or user is disabled.",
 	"NOPERM User worker has no permissions to run the 'evalsha' command",
@@ -28,6 +27,7 @@ var permanent = []string{
 
 // passing are answers that waiting may change.
 var passing = []string{
+	"READONLY You can't write against a read only replica.",
 	"OOM command not allowed when used memory > 'maxmemory'.",
 	"LOADING Redis is loading the dataset in memory",
 	"BUSY Redis is busy running a script.",

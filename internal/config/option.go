@@ -30,6 +30,10 @@ func (c *Lock) Apply(o LockOption) { o.applyLock(c) }
 // Exclusive makes a lock refuse to be shared. The error calls it what.
 func Exclusive(what string) LockFunc { return func(c *Lock) { c.Exclusive = what } }
 
+// CallsAgain is for a caller that repeats a failed call anyway. Its call does not wait at what may be
+// a wrong address, so that the caller learns the cause at once.
+func CallsAgain() LockFunc { return func(c *Lock) { c.CallsAgain = true } }
+
 // WithClock sets the clock, for tests. Users do not get it: a clock that stands still would keep a
 // lock valid whose keys have expired.
 func WithClock(source clock.Clock) Func { return func(c *Locker) { c.Clock = source } }

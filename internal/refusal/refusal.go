@@ -42,6 +42,9 @@ const (
 	Paused  // the failover guard grants no locks for now
 )
 
+// noSuchMaster begins the reply of a Sentinel that does not know the master's name.
+const noSuchMaster = "No such master"
+
 // kinds has the beginnings of the replies of Redis 6 to 8, Valkey and compatible servers, without
 // what [prelude] matches. No entry is the beginning of another.
 var kinds = map[string]Kind{
@@ -75,7 +78,7 @@ var kinds = map[string]Kind{
 	"This instance has cluster support enabled":        Misconfigured,
 	"This instance has Lua scripting support disabled": Misconfigured, // Garnet
 	"Could not find scripting engine":                  Misconfigured, // Valkey without Lua
-	"No such master":                                   Misconfigured, // a Sentinel
+	noSuchMaster:                                       Misconfigured,
 
 	"unknown ":            UnknownCommand, // twemproxy says just "unknown" when its server fails
 	"Unknown subcommand":  UnknownCommand, // Redis 6
@@ -173,6 +176,13 @@ func Of(err error) Kind {
 // OfPassword reports whether a server has refused a password that was sent.
 func OfPassword(err error) bool {
 	return strings.HasPrefix(Text(err), "WRONGPASS") || strings.HasPrefix(Text(err), "invalid password")
+}
+
+// LacksMaster reports whether err comes from a replica, from a cluster that is down, or from a Sentinel
+// that does not know the master. Only time tells whether that is a failover or a wrong address.
+func LacksMaster(err error) bool {
+	kind := Of(err)
+	return kind == ReadOnly || kind == ClusterDown || strings.HasPrefix(Text(err), noSuchMaster)
 }
 
 // refusedCommand finds the command in "unknown command 'x'" and in "no permissions to run the 'x|y' command".

@@ -58,7 +58,8 @@ const (
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	set := node.SetOf(locker)
 	opts = append([]redlock.LockOption{
-		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64), config.Exclusive("leadership"),
+		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64),
+		config.Exclusive("leadership"), config.CallsAgain(),
 	}, opts...)
 	c := candidate{locker: set, name: name}
 	for pause := usualPause; ; {
