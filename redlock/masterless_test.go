@@ -17,12 +17,14 @@ import (
 	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
+const readOnly = "READONLY You can't write against a read only replica."
+
 // withoutMaster runs a test with a new Locker, for each reply that may mean a failover or a wrong address.
 // The Locker has a pool, because one with an address takes CLUSTERDOWN for a failover anyway.
 func withoutMaster(t *testing.T, caller string, test func(t *testing.T, l *redlock.Locker, n *redlocktest.Node, reply string)) {
 	t.Helper()
 	for _, reply := range []string{
-		"READONLY You can't write against a read only replica.",
+		readOnly,
 		"CLUSTERDOWN The cluster is down",
 		"ERR No such master with that name",
 	} {
@@ -49,7 +51,7 @@ var patientCallers = map[string]func(context.Context, *redlock.Locker) error{
 	"a reader": func(ctx context.Context, l *redlock.Locker) error {
 		return l.Do(ctx, job, noWork, redlock.WithShared(true))
 	},
-	"a permit": func(ctx context.Context, l *redlock.Locker) error { return semaphore.Do(ctx, l, job, 2, noWork) },
+	"a permit": func(ctx context.Context, l *redlock.Locker) error { return semaphore.Do(ctx, l, job, 1, noWork) },
 	"a job": func(ctx context.Context, l *redlock.Locker) error {
 		_, err := l.DoOnce(ctx, job, time.Minute, noWork)
 		return err
@@ -71,6 +73,52 @@ func TestAWrongAddressIsReportedAfterTheTolerance(t *testing.T) {
 		withoutMaster(t, caller, func(t *testing.T, l *redlock.Locker, _ *redlocktest.Node, reply string) {
 			elapsed := took(func() { requireWrongAddress(t, call(t.Context(), l), reply) })
 			assert.InDelta(t, 5, elapsed.Seconds(), 0.1)
+		})
+	}
+}
+
+// replicaWithHolders returns a new Locker at a replica, which shows holders from the first second on.
+func replicaWithHolders(t *testing.T) (*redlock.Locker, *redlocktest.Node) {
+	t.Helper()
+	c := newCluster(t, 1)
+	replica := c.Node(0)
+	replica.SetError(readOnly, "SET", "ZADD")
+	time.AfterFunc(time.Second, func() {
+		replica.Set(job, "another holder", time.Minute)
+		replica.Set(job+"/1", "another holder", time.Minute)
+	})
+	return coldLocker(t, c), replica
+}
+
+func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
+	for caller, call := range patientCallers {
+		t.Run(caller, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				l, _ := replicaWithHolders(t)
+				errs := make(chan error, 3)
+				for range cap(errs) { // Some wait in the local queue.
+					go func() { errs <- call(t.Context(), l) }()
+				}
+				time.Sleep(6 * time.Second)
+				require.Len(t, errs, cap(errs))
+				for range cap(errs) {
+					requireWrongAddress(t, <-errs, readOnly)
+				}
+			})
+		})
+	}
+}
+
+func TestTheHoldersOfAPromotedReplicaCountAgain(t *testing.T) {
+	for caller, call := range patientCallers {
+		t.Run(caller, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				l, replica := replicaWithHolders(t)
+				time.AfterFunc(3*time.Second, func() { replica.SetError("") })
+				require.NoError(t, call(t.Context(), l), "a job is skipped, and the others outwait the holder")
+				synctest.Wait()
+				assert.NotRegexp(t, ":probe:", replica.Keys())
+			})
 		})
 	}
 }

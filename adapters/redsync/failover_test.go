@@ -39,3 +39,20 @@ func TestEightTriesASecondOutlastThePauseOfAFailoverDelay(t *testing.T) {
 		assert.InDelta(t, 118, timed(func() { locked(t, rs, redsync.WithTries(8*118)) }).Seconds(), 1)
 	})
 }
+
+func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
+	for name, delay := range map[string]redsync.Option{
+		"a fixed delay": redsync.WithRetryDelay(100 * time.Millisecond),
+		"a function":    redsync.WithRetryDelayFunc(func(int) time.Duration { return 100 * time.Millisecond }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+				c.Node(0).SetError("READONLY You can't write against a read only replica.", "SET", "ZADD")
+				rs := newRedsync(t, c)
+				time.AfterFunc(time.Second, func() { c.Node(0).Set(job, "another holder", time.Hour) })
+				took := timed(func() { require.ErrorContains(t, rs.NewMutex(job, delay).Lock(), "READONLY") })
+				assert.Greater(t, took, 3*time.Second, "it makes all its tries")
+			})
+		})
+	}
+}

@@ -1,19 +1,14 @@
 package node_test
 
 import (
-	"context"
-	"fmt"
 	"net"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
-	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 func do(t *testing.T, s *servers.Server, command string, args ...any) any {
@@ -82,62 +77,5 @@ func TestADemotedMasterStillSaysWhoHoldsALock(t *testing.T) {
 			require.Equal(t, []any{[]byte("held")}, do(t, g.Master, "KEYS", "*"))
 			do(t, g.Master, "REPLICAOF", "NO", "ONE") // Otherwise Close waits in vain to delete the key.
 		})
-	}
-}
-
-// A replica shows its master's holders, which must not hide that the address is wrong.
-func TestACallerThatHasMetAReplicaBelievesOnlyTheHoldersOfAMaster(t *testing.T) {
-	const wait = 3 * time.Second
-	nothing := func(context.Context, *redlock.Lock) error { return nil }
-	for name, test := range map[string]struct {
-		call      func(context.Context, *redlock.Locker) error
-		atAMaster error
-	}{
-		"a writer": {func(ctx context.Context, l *redlock.Locker) error {
-			return l.Do(ctx, "a/1", nothing, redlock.WithMaxWait(wait))
-		}, redlock.ErrTaken},
-		"a reader": {func(ctx context.Context, l *redlock.Locker) error {
-			return l.Do(ctx, "a/1", nothing, redlock.WithMaxWait(wait), redlock.WithShared(true))
-		}, redlock.ErrTaken},
-		"a permit": {func(ctx context.Context, l *redlock.Locker) error {
-			return semaphore.Do(ctx, l, "a", 1, nothing, redlock.WithMaxWait(wait))
-		}, redlock.ErrTaken},
-		"a job": {func(ctx context.Context, l *redlock.Locker) error {
-			_, err := l.DoOnce(ctx, "a/1", time.Minute, nothing, redlock.WithMaxWait(wait))
-			return err
-		}, nil},
-	} {
-		for _, promoted := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, promoted %v", name, promoted), func(t *testing.T) {
-				t.Parallel()
-				g, err := servers.For(t).Group("locks", 1, 0, "replica-read-only no")
-				require.NoError(t, err)
-				replica := g.Replicas[0]
-				addHolder := sync.OnceFunc(func() {
-					do(t, replica, "SET", "a/1", "a holder", "EX", 60)
-					if promoted {
-						do(t, replica, "REPLICAOF", "NO", "ONE")
-					}
-				})
-				l := locker(t, replica.Addr(), redlock.WithObserver(afterPermanentFailure(addHolder)))
-
-				err = test.call(t.Context(), l)
-				if promoted {
-					require.ErrorIs(t, err, test.atAMaster)
-				} else {
-					require.ErrorIs(t, err, redlock.ErrNoQuorum)
-					require.ErrorContains(t, err, "READONLY")
-				}
-			})
-		}
-	}
-}
-
-// afterPermanentFailure is an observer that is called before the next attempt.
-type afterPermanentFailure func()
-
-func (f afterPermanentFailure) Observe(_ context.Context, e redlock.Event) {
-	if a, ok := e.(redlock.Attempted); ok && pool.Permanent(a.Votes[0].Err) {
-		f()
 	}
 }

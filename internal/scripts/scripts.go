@@ -136,9 +136,8 @@ return ` + replicaError
 // OnMasterOnly returns a source for the call that changes nothing on a replica, and replies READONLY
 // there. An acquisition of a lock that others hold is still refused, as by a read-only replica.
 // Otherwise a wait would end or go on depending on whether the client has noticed a demotion.
-// After [RequireMaster], such an acquisition gets READONLY too.
 func (c *Call) OnMasterOnly() string {
-	if c.Effect == Grants && !c.needsMaster {
+	if c.Effect == Grants {
 		return beforeGrant + c.Script.Source + afterGrant
 	}
 	return masterOnly + c.Script.Source
