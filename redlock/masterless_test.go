@@ -123,6 +123,31 @@ func TestTheHoldersOfAPromotedReplicaCountAgain(t *testing.T) {
 	}
 }
 
+// A replica sets no key, so the caller has no reason to doubt the run that it sees afterwards.
+func TestAJobIsSkippedAsSoonAsAMasterShowsItsRun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l, replica := replicaWithHolders(t)
+		time.AfterFunc(3*time.Second, func() { replica.SetError("") })
+		elapsed := took(func() {
+			ran, err := l.DoOnce(t.Context(), job, time.Minute, noWork)
+			require.NoError(t, err)
+			assert.False(t, ran)
+		})
+		assert.Less(t, elapsed, 4*time.Second)
+	})
+}
+
+// Under the failover guard, a replica refuses each attempt, but still answers a survey of the permits.
+func TestASemaphoreThatIsFullFromTheStartIsTakenAtAReplica(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Node(0).Set(job+"/1", "another holder", time.Minute)
+		c.Node(0).SetError(readOnly, "SET")
+		_, err := semaphore.TryAcquire(t.Context(), coldLocker(t, c, redlock.WithFailoverGuard(30*time.Second)), job, 1)
+		require.ErrorIs(t, err, redlock.ErrTaken)
+	})
+}
+
 func TestATryReportsAWrongAddressAtOnce(t *testing.T) {
 	withoutMaster(t, "a try", func(t *testing.T, l *redlock.Locker, _ *redlocktest.Node, reply string) {
 		assert.Zero(t, took(func() {
