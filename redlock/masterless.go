@@ -3,18 +3,18 @@ package redlock
 import (
 	"context"
 	"crypto/rand"
-	"slices"
 
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
-	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/token"
 )
 
+// needsMaster reports whether a refusal of the lock's attempt counts only after [Locker.probeMaster].
+func (k *Lock) needsMaster() bool { return k.plan.needsMaster || k.config.Compat.NeedsMaster }
+
 // probeMaster finds out whether a refusal has come from replicas, which show their masters' holders.
 // Only a write tells them from masters, because an ACL may deny INFO. So it locks a key that nobody
-// holds, and deletes it again. It returns the miss of that attempt if there is no master, or if ctx
-// ends before that is known.
+// holds, and deletes it again. It returns the miss of that attempt, or nil if the refusal counts.
 func (l *Locker) probeMaster(ctx context.Context, t *target) *miss {
 	k := l.newLock(&target{
 		names:  t.names[:1],
@@ -28,8 +28,9 @@ func (l *Locker) probeMaster(ctx context.Context, t *target) *miss {
 		k.discard()
 		return nil
 	}
-	if m.Ended == nil && !slices.ContainsFunc(m.Nodes, func(n NodeError) bool { return refusal.LacksMaster(n.Err) }) {
-		return nil // A master can refuse the write for other reasons, such as a guard's pause.
+	// Only a master pauses. And if the key itself is refused for good, as by an ACL, no probe will ever tell.
+	if m.Pause > 0 || m.fatal {
+		return nil
 	}
 	m.Names = t.names
 	return m

@@ -2,6 +2,8 @@ package redlock_test
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,7 +80,7 @@ func TestAWrongAddressIsReportedAfterTheTolerance(t *testing.T) {
 }
 
 // replicaWithHolders returns a new Locker at a replica, which shows holders from the first second on.
-func replicaWithHolders(t *testing.T) (*redlock.Locker, *redlocktest.Node) {
+func replicaWithHolders(t *testing.T, opts ...redlock.Option) (*redlock.Locker, *redlocktest.Node) {
 	t.Helper()
 	c := newCluster(t, 1)
 	replica := c.Node(0)
@@ -87,7 +89,7 @@ func replicaWithHolders(t *testing.T) (*redlock.Locker, *redlocktest.Node) {
 		replica.Set(job, "another holder", time.Minute)
 		replica.Set(job+"/1", "another holder", time.Minute)
 	})
-	return coldLocker(t, c), replica
+	return coldLocker(t, c, opts...), replica
 }
 
 func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
@@ -107,6 +109,26 @@ func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAProbeThatFailsShowsNoMaster(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		l, replica := replicaWithHolders(t)
+		time.AfterFunc(2*time.Second, func() { replica.SetError("LOADING Redis is loading the dataset in memory", "SET") })
+		_, err := l.DoOnce(t.Context(), job, time.Minute, noWork)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+func TestTheHoldersOfAReplicaAreNotLoggedAsItsRecovery(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var logged strings.Builder
+		l, _ := replicaWithHolders(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
+		require.Error(t, l.Do(t.Context(), job, noWork))
+		synctest.Wait()
+		assert.Contains(t, logged.String(), "cannot vote")
+		assert.NotContains(t, logged.String(), "votes again")
+	})
 }
 
 func TestTheHoldersOfAPromotedReplicaCountAgain(t *testing.T) {

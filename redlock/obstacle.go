@@ -105,6 +105,8 @@ func (r *request) disproves(o *obstacle, node int, vote Vote) bool {
 		return true
 	case vote == VoteGranted: // A full server still renews locks.
 		return r.command.Op == lease.Acquire || o.op == lease.Renew
+	case r.lock.needsMaster(): // A replica gets new holders from its master.
+		return false
 	}
 	// A server that refuses writes still shows holders, but the lock that it has refused had none.
 	return r.command.Op == lease.Acquire && o.op == lease.Acquire && key == o.key
