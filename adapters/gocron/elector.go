@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,6 +56,7 @@ var _ gocron.Elector = (*Elector)(nil)
 //
 // NewElector returns [redlock.ErrConfig] if an argument makes no sense.
 func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts ...Option) (*Elector, error) {
+	name = strings.Clone(name)
 	// A leader's TTL is at least the minimum hold, so the guard must cover that in any case.
 	s, err := newSettings(locker, name, minHold, append(slices.Clip(opts), WithLockOptions(redlock.WithLongWindow(false))))
 	if err != nil {

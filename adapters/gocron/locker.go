@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +40,7 @@ func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*
 // otherwise the errors of [redlock.Locker.Acquire]. ctx bounds only the wait: a job that outlives
 // the shutdown of its scheduler keeps its lock.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	job = strings.Clone(job) // It is remembered for the minimum hold.
 	s := &l.settings
 	l.warnIfDueTooSoon(ctx, job)
 	lock, err := s.locker.Acquire(ctx, job, s.jobOptions()...)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
+	"github.com/redquorum/go-redlock/internal/testkit/borrowed"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -256,5 +257,24 @@ func TestAReplicaThatMovesToAnotherPrefixDoesNotRepeatTheRunsOfAnOldOne(t *testi
 		time.Sleep(100 * time.Second)
 		assert.Equal(t, seconds(10, 65), s.started())
 		assert.Empty(t, s.logged())
+	})
+}
+
+func TestALockerAndAnElectorOutliveTheNamesOfTheirCaller(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, s *scene) {
+		var request borrowed.Strings
+		jobs := s.locker(time.Minute)
+		_, err := jobs.Lock(t.Context(), request.Of("report"))
+		require.NoError(t, err)
+		elector, err := redlockgocron.NewElector(s.connect(), request.Of("scheduler"), time.Second)
+		require.NoError(t, err)
+		defer elector.Close()
+		request.Reuse()
+
+		require.NoError(t, elector.IsLeader(t.Context()))
+		assert.Subset(t, s.nodes.Node(0).Keys(), []string{"report", "scheduler"})
+		_, err = jobs.Lock(t.Context(), "report")
+		require.ErrorIs(t, err, redlock.ErrTaken)
+		assert.Equal(t, []slog.Level{slog.LevelWarn}, s.logged(), "the job is due again too soon")
 	})
 }

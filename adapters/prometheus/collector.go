@@ -3,6 +3,7 @@ package redlockprom
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,7 +40,7 @@ type Option func(*Collector)
 // one registry need different values. With one Locker in a
 // program it may be empty. The alerts add up what has the same value, so give it to Lockers of the same nodes only.
 func New(locker string, opts ...Option) *Collector {
-	own := prometheus.Labels{"locker": text(locker)}
+	own := prometheus.Labels{"locker": text(strings.Clone(locker))}
 	c := &Collector{vectors: newVectors(own)}
 	c.nodes.init(own, &c.vectors)
 	for _, o := range opts {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/redquorum/go-redlock/adapters/prometheus"
 	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/internal/testkit/borrowed"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 func TestNamesGetTheLabelThatTheUserMapsThemTo(t *testing.T) {
@@ -28,6 +31,16 @@ func TestNamesGetTheLabelThatTheUserMapsThemTo(t *testing.T) {
 	for label, want := range map[string]float64{"invoice": 2, "mail": 2, "several": 1} {
 		assert.InDelta(t, want, read.value("redlock_acquisitions_total{name="+label+",result=acquired}"), 0)
 	}
+}
+
+func TestALabelOutlivesTheNameOfItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var request borrowed.Strings
+		c, read := newCollector(t, redlockprom.WithNames(func(name string) string { return name }))
+		_, err := newLocker(t, redlocktest.StartPiped(t, 1), c).Acquire(t.Context(), request.Of("mail"))
+		request.Reuse()
+		assert.InDelta(t, 1, read.value("redlock_acquisitions_total{name=mail,result=acquired}"), 0, err)
+	})
 }
 
 func TestWithoutAMappingThereIsNoNameLabel(t *testing.T) {

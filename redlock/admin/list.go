@@ -48,6 +48,7 @@ var literal = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]
 // [redlock.ErrNoQuorum]. It ends with [redlock.ErrClosed] after Close, with the context's
 // error if ctx ended, and with [redlock.ErrConfig] if the pattern cannot match a name.
 func (a *Admin) List(ctx context.Context, pattern string) iter.Seq2[*Status, error] {
+	pattern = strings.Clone(pattern)
 	return func(yield func(*Status, error) bool) {
 		err := a.list(ctx, pattern, func(s *Status) bool { return yield(s, nil) })
 		if err != nil { // there is none after a yield that returned false

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/base/errtext"
@@ -153,7 +154,7 @@ func (s Status) String() string {
 // If nodes fail, the status says so, and Inspect returns no error. It returns [redlock.ErrConfig] for a name that
 // cannot be a lock's, [redlock.ErrClosed] after Close, and the context's error if ctx ended.
 func (a *Admin) Inspect(ctx context.Context, name string) (*Status, error) {
-	all, err := a.inspect(ctx, "inspect", name)
+	all, err := a.inspect(ctx, "inspect", strings.Clone(name))
 	if all == nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
@@ -98,6 +99,7 @@ func WithStuckAfter(d time.Duration) WatchOption { return func(w *watcher) { w.s
 // Watch returns [redlock.ErrConfig] if the pattern or an option is invalid,
 // [redlock.ErrClosed] after Close, and the context's error if ctx has already ended.
 func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) (<-chan Notice, error) {
+	pattern = strings.Clone(pattern)
 	w := &watcher{admin: a, pattern: pattern, every: DefaultInterval, out: make(chan Notice), held: make(map[string]sighting)}
 	for i, o := range opts {
 		if o == nil {
@@ -130,6 +132,7 @@ func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) 
 // language. It is for notices and alerts: redlock watch --publish sends those of [Admin.Watch]. It returns
 // [redlock.ErrNoQuorum] if too few nodes sent it on.
 func (a *Admin) Publish(ctx context.Context, text string) error {
+	text = strings.Clone(text) // A slow node may get it after the call has returned.
 	return a.ask(ctx, scripts.Publish(text), func(any) error { return nil }, "publish")
 }
 

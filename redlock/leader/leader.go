@@ -17,6 +17,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
@@ -56,6 +57,7 @@ const (
 // Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
+	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)
 	opts = append([]redlock.LockOption{
 		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64),
