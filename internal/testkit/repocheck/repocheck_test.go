@@ -123,6 +123,6 @@ func goCommand(t *testing.T, dir, mod string, args ...string) string {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	require.NoError(t, err, "%v\n%s", cmd, stderr.String())
+	require.NoError(t, err, "%v\n%s%s", cmd, out, stderr.String())
 	return string(out)
 }
