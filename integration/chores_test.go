@@ -4,7 +4,11 @@ package integration_test
 
 import (
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,28 +22,49 @@ import (
 // The commands run in the order of the page, while a process holds a lock.
 func TestTheManualReplacesAMasterAndChangesItsPasswordUnderHeldLocks(t *testing.T) {
 	t.Parallel()
+	t.Run("without an aclfile", func(t *testing.T) { replaceMasterAndPassword(t, false) })
+	t.Run("with an aclfile", func(t *testing.T) { replaceMasterAndPassword(t, true) })
+}
+
+func replaceMasterAndPassword(t *testing.T, aclFile bool) {
+	t.Parallel()
 	f := &fleet{recipe: readRecipe(t, "One Redis")}
-	settings := append(f.settings(), "requirepass PASSWORD", "masterauth PASSWORD")
-	group, err := f.lab.Group("", 1, 0, settings...)
+	settings := func() []string {
+		lines := append(f.settings(), "requirepass PASSWORD", "masterauth PASSWORD")
+		if !aclFile {
+			return lines
+		}
+		users := filepath.Join(t.TempDir(), "users.acl")
+		require.NoError(t, os.WriteFile(users, []byte("user default on >PASSWORD ~* &* +@all\n"), 0o600))
+		return append(lines, "aclfile "+strconv.Quote(users))
+	}
+	master, err := f.lab.Server(settings()...)
 	require.NoError(t, err)
-	successor, err := f.lab.Server(settings...)
+	replica, err := f.lab.Replica(master, settings()...)
 	require.NoError(t, err)
-	address := proxy.Front(t, []string{group.Master.Addr()})[0]
+	successor, err := f.lab.Server(settings()...)
+	require.NoError(t, err)
+	address := proxy.Front(t, []string{master.Addr()})[0]
 	f.local = strings.NewReplacer("rediss://:PASSWORD@redis.example.com:6379", address.Addr())
 	const oldPassword, newPassword = "export REDLOCK_PASSWORD=PASSWORD\n", "export REDLOCK_PASSWORD=NEW\n"
 	f.handOver(oldPassword, "redlock run")
 
 	t.Log("the master is replaced")
-	steps := choreSteps(t, "Replacing a master at the same address", group.Master, group.Replicas[0], successor)
+	steps := choreSteps(t, "Replacing a master at the same address", master, replica, successor)
 	require.Len(t, steps, 3)
 	f.operate(steps[0] + steps[1])
 	address.Retarget(successor.Addr())
 	f.operate(steps[2])
-	require.NoError(t, group.Master.Stop())
+	require.NoError(t, master.Stop())
 
 	t.Log("the password is changed during the pause, which outlasts any lock that is not renewed")
-	steps = choreSteps(t, "Changing the password", successor, group.Replicas[0])
+	steps = choreSteps(t, "Changing the password", successor, replica)
 	require.Len(t, steps, 2)
+	if !aclFile {
+		for i, step := range steps {
+			steps[i] = regexp.MustCompile(`.*ACL SAVE\n`).ReplaceAllString(step, "")
+		}
+	}
 	f.operate(steps[0])
 	f.handOver(newPassword, "redlock run")
 	f.operate(steps[1])
@@ -47,6 +72,19 @@ func TestTheManualReplacesAMasterAndChangesItsPasswordUnderHeldLocks(t *testing.
 	require.ErrorContains(t, err, "WRONGPASS")
 	time.Sleep(f.duration("TTL"))
 	f.holder.finish()
+
+	t.Log("a restart keeps the new password and the new roles")
+	for _, s := range []*servers.Server{successor, replica} {
+		s.UsePassword("NEW")
+		require.NoError(t, s.Restart())
+		_, err = s.Do("AUTH", "PASSWORD")
+		require.ErrorContains(t, err, "WRONGPASS")
+	}
+	f.operate(newPassword + "redlock list")
+	require.NoError(t, servers.Await("replication", func() (bool, error) {
+		fields, err := replica.Info()
+		return fields["master_link_status"] == "up", err
+	}))
 }
 
 // choreSteps returns the shell blocks of a section of docs/operations.md, without those for Sentinels.

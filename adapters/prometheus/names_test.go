@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/adapters/prometheus"
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/internal/testkit/borrowed"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )

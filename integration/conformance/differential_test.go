@@ -21,7 +21,7 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first trial")
 )
 
-// A difference is an item of the list in docs/migrating.md.
+// A difference is one that the comment of package redsync describes. docs/migrating.md lists the main ones.
 type difference string
 
 const (
@@ -157,6 +157,7 @@ func TestTheManualListsTheseDifferences(t *testing.T) {
 		tested = append(tested, test.difference)
 	}
 	slices.Sort(tested)
-	tested = slices.Compact(tested)
+	onlyInPackageComment := []difference{contexts, certainty, inspection, connecting, valuePerTry, refusedInput}
+	tested = slices.DeleteFunc(slices.Compact(tested), func(d difference) bool { return slices.Contains(onlyInPackageComment, d) })
 	require.Len(t, listed, len(tested), "the manual needs one item for each of %q", tested)
 }

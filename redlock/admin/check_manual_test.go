@@ -88,7 +88,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 		}),
 		"Sentinels, beside earlier releases": append(slices.Clip(forSentinels), timesIn(t, "0.11.0", "a TTL and guard of 20 s")),
 		"DNS":                                {recipe("A failover by DNS"), timesOfCheck(t, 1, "FAILOVER_GUARD=30s FAILOVER_DELAY=20s")},
-		"no replica":                         {readme(`"localhost:6379"`), timesOfCheck(t, 1, "")},
+		"no replica":                         {timesOfPage(t, "README.md", `"localhost:6379".*`), timesOfCheck(t, 1, "")},
 		"independent servers":                {readme(`localhost:6385`), recipe("Three independent servers"), timesOfCheck(t, 3, "")},
 	} {
 		for _, rival := range all {

@@ -52,7 +52,9 @@ func TestNoNoteHasTheWordByWhichScriptsPickTheVariables(t *testing.T) {
 }
 
 func TestThePageWarnsOfWhatStopsADeployment(t *testing.T) {
-	assert.True(t, pageFor(t, soundReport(admin.Finding{What: "ttl", Level: admin.LevelInfo})).warns())
+	refused := pageFor(t, soundReport(admin.Finding{What: "ttl", Level: admin.LevelInfo}))
+	assert.True(t, refused.warns())
+	assert.NotContains(t, string(refused.Verdict), "Locks work")
 
 	r := soundReport()
 	r.Verdict.Flush = admin.SurvivalNo
