@@ -9,7 +9,6 @@ import (
 	"testing"
 	"text/template"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,8 +26,8 @@ func TestWhatUsersCopyTellsTheTruthInEveryOutcome(t *testing.T) {
 	takesALock := regexp.MustCompile(`\.(Do|Acquire|TryAcquire)\w*\(`)
 	for _, path := range glob(t, "docs/*.md") {
 		for _, code := range s.snippets("docs/" + filepath.Base(path)) {
-			if takesALock.MatchString(code) {
-				assert.True(t, strings.Contains(program.String(), code), "%s: pieces.go.tmpl needs a row for\n%s", path, code)
+			if takesALock.MatchString(code) && !strings.Contains(program.String(), code) {
+				t.Errorf("%s: pieces.go.tmpl needs a row for\n%s", path, code)
 			}
 		}
 	}
