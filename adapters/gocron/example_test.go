@@ -33,7 +33,11 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	defer func() { _ = scheduler.Shutdown() }()
+	defer func() {
+		if err := scheduler.Shutdown(); err != nil {
+			fmt.Println(err) // A job may still be running.
+		}
+	}()
 
 	sent := make(chan string)
 	everyTwoSeconds := gocron.CronJob("*/2 * * * * *", true)
@@ -73,7 +77,11 @@ func ExampleElector() {
 	if err != nil {
 		panic(err)
 	}
-	defer func() { _ = scheduler.Shutdown() }()
+	defer func() {
+		if err := scheduler.Shutdown(); err != nil {
+			fmt.Println(err) // A job may still be running.
+		}
+	}()
 
 	polled := make(chan string)
 	_, err = scheduler.NewJob(gocron.DurationJob(100*time.Millisecond), gocron.NewTask(func(ctx context.Context) {
