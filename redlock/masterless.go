@@ -28,7 +28,8 @@ func (l *Locker) probeMaster(ctx context.Context, t *target) *miss {
 		k.discard()
 		return nil
 	}
-	// Only a master pauses. And if the key itself is refused for good, as by an ACL, no probe will ever tell.
+	// A guard's pause is no sign of a replica. And if the key itself is refused for good, as by an ACL,
+	// no probe will ever tell.
 	if m.Pause > 0 || m.fatal {
 		return nil
 	}

@@ -159,6 +159,22 @@ func TestAJobIsSkippedAsSoonAsAMasterShowsItsRun(t *testing.T) {
 	})
 }
 
+func TestAJobWhoseMasterWasDemotedDoesNotSkipForAPassingKey(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		require.NoError(t, l.Do(t.Context(), "earlier", noWork))
+		c.Node(0).SetError(readOnly, "SET")
+		time.AfterFunc(time.Second, func() {
+			c.Node(0).Set(job, "a rival's failed attempt", 2*time.Second)
+			c.Node(0).SetError("")
+		})
+		ran, err := l.DoOnce(t.Context(), job, time.Minute, noWork)
+		require.NoError(t, err)
+		assert.True(t, ran)
+	})
+}
+
 // Under the failover guard, a replica refuses each attempt, but still answers a survey of the permits.
 func TestASemaphoreThatIsFullFromTheStartIsTakenAtAReplica(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
