@@ -499,7 +499,10 @@ var apart = map[string]struct {
 		lock: failed`, `
 		lock: canceled, failed`},
 	"failures that time does not mend": {certainty, func(s *stage) {
-		s.on(readOnly, 0, 2, 4)
+		forbidden := func(n *redlocktest.Node) {
+			n.SetError("NOPERM No permissions to access a key", "SET", "EVALSHA", "EVAL")
+		}
+		s.on(forbidden, 0, 2, 4)
 		began := time.Now()
 		err := s.mutex(tries(2, 4*time.Second)...).Lock()
 		s.say("lock", err, time.Since(began) > 2*time.Second)
