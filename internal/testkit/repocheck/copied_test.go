@@ -1,7 +1,6 @@
 package repocheck_test
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,7 +17,7 @@ func TestWhatUsersCopyTellsTheTruthInEveryOutcome(t *testing.T) {
 	s := scissors{t}
 	pieces, err := template.New("pieces").Funcs(template.FuncMap{
 		"lines": s.lines, "snippet": s.snippet, "function": s.function, "example": s.example, "replace": s.replace, "working": s.working,
-	}).Parse(s.read("internal/testkit/copied/pieces.go.tmpl"))
+	}).Parse(read(t, "internal/testkit/copied/pieces.go.tmpl"))
 	require.NoError(t, err)
 	var program strings.Builder
 	require.NoError(t, pieces.Execute(&program, nil))
@@ -32,21 +31,15 @@ func TestWhatUsersCopyTellsTheTruthInEveryOutcome(t *testing.T) {
 		}
 	}
 
-	dir := consume(t, map[string]string{"outcomes.go": s.read("internal/testkit/copied/outcomes.go"), "pieces_test.go": program.String()})
+	dir := consume(t, map[string]string{"outcomes.go": read(t, "internal/testkit/copied/outcomes.go"), "pieces_test.go": program.String()})
 	goCommand(t, dir, "mod", "test", "-vet=off", "-timeout=5m")
 }
 
 // scissors cuts code out of the repository's files. What that code prints or logs goes to a Scene called s.
 type scissors struct{ t *testing.T }
 
-func (s scissors) read(file string) string {
-	text, err := os.ReadFile(filepath.Join(root(s.t), filepath.FromSlash(file)))
-	require.NoError(s.t, err)
-	return string(text)
-}
-
 func (s scissors) code(file string) string {
-	return strings.NewReplacer("fmt.Print", "s.Print", "log.Print", "s.Print").Replace(s.read(file))
+	return strings.NewReplacer("fmt.Print", "s.Print", "log.Print", "s.Print").Replace(read(s.t, file))
 }
 
 func (s scissors) find(file, pattern string) string {
