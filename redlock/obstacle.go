@@ -2,12 +2,11 @@ package redlock
 
 import (
 	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
-	"github.com/redquorum/go-redlock/internal/decide/topology"
+	"github.com/redquorum/go-redlock/internal/fault"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -15,16 +14,21 @@ import (
 // An obstacle keeps a connected node from voting: its server refuses the scripts, or a guard cannot
 // verify that server. The pool reports neither, because its connection works.
 type obstacle struct {
-	cause      obstacleCause
-	key        string   // of the lock that has met it, which identifies the shard of a cluster
-	op         lease.Op // that has met it
-	unverified bool     // The guard has held that command back, so the server has not refused it.
+	cause         fault.Fault
+	key           string // of the lock that has met it first, which identifies the shard of a cluster
+	keyWasFree    bool   // An acquisition of that key has met it, instead of a holder.
+	stopsRenewals bool   // A renewal of any lock has met it.
 }
 
-// obstacleCause tells obstacles apart. Their texts cannot, because these have ports and times.
-type obstacleCause struct {
-	code     string // the first word of the server's error, if there is one
-	timedOut bool
+// with adds what another command has found out about the same obstacle.
+func (o obstacle) with(met obstacle) obstacle {
+	if met.keyWasFree && met.key == o.key {
+		o.keyWasFree = true
+	}
+	if met.stopsRenewals {
+		o.stopsRenewals = true
+	}
+	return o
 }
 
 // An obstacleLog logs when an obstacle of one node begins, changes its cause, and ends.
@@ -38,7 +42,7 @@ type obstacleLog struct {
 // an obstacle. Releases and checks show nothing, because they pass most obstacles.
 func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
 	op := r.command.Op
-	if op != lease.Acquire && op != lease.Renew {
+	if op != lease.Acquire && op != lease.Renew && op != lease.Refill {
 		return false
 	}
 	if result.Err == nil {
@@ -48,20 +52,23 @@ func (r *request) noteObstacle(node int, result pool.Result, vote Vote) bool {
 	if errors.Is(result.Err, pool.ErrUnwanted) {
 		return false // This is usual once a quorum has decided, so it must not cost the allocations below.
 	}
-	code, _, _ := strings.Cut(refusal.Text(result.Err), " ")
-	met := &obstacle{key: r.lock.keys[0], op: op, cause: obstacleCause{code: code}}
-	switch why := refusal.WhyUnverified(result.Err); {
-	case why != nil:
-		met.unverified = true
-		met.cause.timedOut = errors.Is(why, pool.ErrTimeout) || errors.Is(why, topology.ErrNoAnswer)
-	case result.Sent != pool.Answered, !refusal.Of(result.Err).StopsLocks():
+	if result.Sent != pool.Answered && refusal.WhyUnverified(result.Err) == nil {
+		return false // The pool reports the failures of its connection.
+	}
+	met := obstacle{
+		cause:         fault.Of(result.Err),
+		key:           r.lock.keys[0],
+		keyWasFree:    op == lease.Acquire,
+		stopsRenewals: op == lease.Renew,
+	}
+	if !met.cause.Obstacle {
 		return false
 	}
 	r.lock.locker.logObstacle(node, met, result.Err)
 	return true
 }
 
-func (l *Locker) logObstacle(node int, met *obstacle, err error) {
+func (l *Locker) logObstacle(node int, met obstacle, err error) {
 	if l.nodes[node].Server(met.key).Stat().State == pool.Suspect {
 		return // The pool has logged that the node has failed.
 	}
@@ -69,13 +76,13 @@ func (l *Locker) logObstacle(node int, met *obstacle, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if logged := o.logged.Load(); logged != nil && logged.cause == met.cause {
-		if logged.op == lease.Renew && logged.key == met.key {
-			o.logged.Store(met) // If the holder has become a waiter, no renewal will end the obstacle.
+		if known := logged.with(met); known != *logged {
+			o.logged.Store(&known)
 		}
 		return
 	}
 	if _, ok := o.ration.take(l.now()); ok {
-		o.logged.Store(met)
+		o.logged.Store(&met)
 		l.log.Warn("node is connected, but cannot vote", "node", l.nodes[node].Name(), "error", err)
 	}
 }
@@ -101,15 +108,15 @@ func (r *request) disproves(o *obstacle, node int, vote Vote) bool {
 	switch {
 	case n.Server(key) != n.Server(o.key):
 		return false
-	case o.unverified:
+	case o.cause.Unverified:
 		return true
 	case vote == VoteGranted: // A full server still renews locks.
-		return r.command.Op == lease.Acquire || o.op == lease.Renew
+		return r.command.Op != lease.Renew || o.stopsRenewals
 	case r.lock.needsMaster(): // A replica gets new holders from its master.
 		return false
 	}
 	// A server that refuses writes still shows holders, but the lock that it has refused had none.
-	return r.command.Op == lease.Acquire && o.op == lease.Acquire && key == o.key
+	return r.command.Op == lease.Acquire && o.keyWasFree && key == o.key
 }
 
 // reportLateObstacle tells the metrics of an obstacle that the event of an attempt has missed. The

@@ -3,12 +3,16 @@ package redlock_test
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"log/slog"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -87,6 +91,63 @@ func TestAHolderThatHasBecomeAWaiterLogsTheEndOfItsObstacle(t *testing.T) {
 		tryEachSecond(t.Context(), l, 1)
 	})
 	assert.Regexp(t, "^"+cannotVote("NOREPLICAS")+".*lock lost.*\n"+votesAgain+"$", log)
+}
+
+func TestARenewalEndsAnObstacleThatAnAcquisitionHasMetFirst(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		k := acquired(t, l, job)
+		n.SetError("MISCONF the disk is full", "SET", "PEXPIRE")
+		tryEachSecond(t.Context(), l, 1)
+		require.ErrorIs(t, k.Renew(t.Context()), redlock.ErrNoQuorum)
+		tryEachSecond(t.Context(), l, 1)
+		n.SetError("")
+		require.NoError(t, k.Renew(t.Context()))
+	})
+	assert.Regexp(t, "^"+cannotVote("MISCONF")+votesAgain+"$", log)
+}
+
+func TestARefillEndsTheObstacleOfANodeThatHasMissedTheAcquisition(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var log bytes.Buffer
+		c := newCluster(t, 3)
+		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		c.Node(0).SetError(fullMemory, "SET")
+		acquired(t, l, job, redlock.WithAutoRenew(true))
+		time.Sleep(time.Minute)
+		c.Node(0).SetError("")
+		time.Sleep(time.Minute)
+		require.NoError(t, l.Close())
+		assert.Regexp(t, "^"+cannotVote("OOM")+votesAgain+"$", log.String())
+	})
+}
+
+func TestEachReasonWhyAGuardHasNoProofIsLogged(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var log bytes.Buffer
+		var failure atomic.Pointer[error]
+		c := newCluster(t, 1)
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if err := failure.Load(); err != nil {
+				return nil, *err
+			}
+			return c.Dial(ctx, network, addr)
+		}
+		l := coldLocker(t, c, redlock.WithDialer(dial), redlock.WithFailoverGuard(redlock.DefaultTTL),
+			redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		tryEachSecond(t.Context(), l, 20) // This outlasts the first pause.
+		for _, err := range []error{
+			&net.DNSError{Err: "no such host"},
+			&tls.CertificateVerificationError{Err: errTest},
+			redis.Error("WRONGPASS invalid username-password pair"),
+			redis.Error("NOPERM has the same label in the metrics"),
+		} {
+			failure.Store(&err)
+			tryEachSecond(t.Context(), l, 25)
+		}
+		require.NoError(t, l.Close())
+		want := cannotVote("no such host") + cannotVote("certificate") + cannotVote("WRONGPASS") + cannotVote("NOPERM")
+		assert.Regexp(t, "^.*pauses.*\n"+want+"$", log.String())
+	})
 }
 
 func TestAFlappingServerIsLoggedOnceInTenSeconds(t *testing.T) {

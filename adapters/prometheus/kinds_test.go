@@ -13,6 +13,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/decide/topology"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -25,8 +26,11 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 		{pool.ErrTimeout, "timeout"},
 		{fmt.Errorf("node is suspect: %w", pool.ErrTimeout), "timeout"},
 		{refusal.UnverifiedError{Cause: topology.ErrNoAnswer, Timeout: pool.ErrTimeout}, "timeout"},
+		{fmt.Errorf("no Sentinel named the master: %w", topology.ErrNoAnswer), "timeout"},
 		{pool.ErrRestarted, "quarantined"},
 		{pool.ErrOverloaded, "overloaded"},
+		{slots.ErrSameCluster, "cluster"},
+		{net.ErrClosed, "unreachable"},
 		{io.EOF, "unreachable"},
 		{&net.OpError{Op: "dial", Err: errors.New("connection refused")}, "unreachable"},
 		{fmt.Errorf("TLS: %w", &tls.CertificateVerificationError{Err: errors.New("expired")}), "tls"},
@@ -40,6 +44,7 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 		{redis.Error("WRONGTYPE Operation against"), "wrongtype"},
 		{redis.Error("NOAUTH Authentication required."), "denied"},
 		{redis.Error("WRONGPASS invalid username"), "denied"},
+		{redis.Error("DENIED Redis is running in protected mode"), "denied"},
 		{redis.Error("NOPERM this user"), "denied"},
 		{redis.Error("ERR ACL failure in script: no"), "denied"},
 		{redis.Error("The user executing the script can't run this command or subcommand"), "denied"},
@@ -58,8 +63,7 @@ func TestEveryCauseHasItsKind(t *testing.T) {
 	}
 }
 
-// This module has versions of its own, so it cannot use the library's table.
-func TestTheKindsAgreeWithThoseOfTheLibrary(t *testing.T) {
+func TestEveryWordingOfAReplyHasItsReleasedKind(t *testing.T) {
 	labels := map[refusal.Kind][]string{
 		refusal.ReadOnly: {"readonly"}, refusal.Busy: {"loading", "busy"}, refusal.Unwritable: {"oom", "misconf", "noreplicas"},
 		refusal.LoggedOut: {"denied"}, refusal.Forbidden: {"denied"}, refusal.Misconfigured: {"denied", "answer"},

@@ -30,7 +30,7 @@ type nodes struct {
 // node is what is known of a node.
 type node struct {
 	votes    [redlock.VoteUnknown + 1]prometheus.Counter
-	errors   [len(kinds)]prometheus.Counter
+	errors   map[compat.FaultKind]prometheus.Counter
 	cleanups [2]prometheus.Counter // deleted, expired
 
 	state    atomic.Uint32
@@ -76,8 +76,9 @@ func (v *vectors) node(name string) *node {
 	for i := range n.votes {
 		n.votes[i] = v.votes.WithLabelValues(name, redlock.Vote(i).String())
 	}
-	for i, kind := range kinds {
-		n.errors[i] = v.errors.WithLabelValues(name, kind)
+	n.errors = make(map[compat.FaultKind]prometheus.Counter)
+	for _, kind := range compat.FaultKinds() {
+		n.errors[kind] = v.errors.WithLabelValues(name, string(kind))
 	}
 	return n
 }
@@ -93,7 +94,7 @@ func (n *nodes) attempted(names []string, votes []redlock.NodeError) {
 // failedLate counts the cause of a vote that had not failed yet when its attempt ended.
 func (n *nodes) failedLate(name string, err error) {
 	node := n.get(name)
-	node.errors[kindOf(err)].Inc()
+	node.errors[compat.FaultOf(err).Kind].Inc()
 	node.tested(nil, &redlock.NodeError{Vote: redlock.VoteFailed, Err: err}, n.now())
 }
 
@@ -108,7 +109,7 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 		}
 		node.votes[vote].Inc()
 		if v.Vote == redlock.VoteFailed || v.Vote == redlock.VoteUnknown {
-			node.errors[kindOf(v.Err)].Inc()
+			node.errors[compat.FaultOf(v.Err).Kind].Inc()
 		}
 	}
 }
@@ -124,16 +125,16 @@ func (n *node) tested(names []string, v *redlock.NodeError, at time.Duration) {
 			n.disabled.Store(0)
 		}
 	case redlock.VoteFailed:
-		if disables(v.Err) {
-			n.disable(names, kindOf(v.Err), at)
+		if cause := compat.FaultOf(v.Err); cause.Obstacle {
+			n.disable(names, cause, at)
 		}
 	case redlock.VotePending, redlock.VoteUnknown:
 	}
 }
 
-func (n *node) disable(names []string, cause kind, at time.Duration) {
+func (n *node) disable(names []string, cause compat.Fault, at time.Duration) {
 	var unwritten *[]string
-	if cause.refusesWrites() {
+	if cause.RefusesWrites {
 		unwritten = &names
 	}
 	n.unwritten.Store(unwritten)

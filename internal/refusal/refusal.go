@@ -114,7 +114,7 @@ var kinds = map[string]Kind{
 	"PAUSED ": Paused,
 }
 
-// Wordings returns a copy of the table, for the test of a module that must keep one of its own.
+// Wordings returns a copy of the table, for tests.
 func Wordings() map[string]Kind { return maps.Clone(kinds) }
 
 // A server may wrap the error of a command that a script has called:
