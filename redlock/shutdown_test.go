@@ -79,6 +79,31 @@ func TestShutdownClosesWhenItsContextEnds(t *testing.T) {
 	})
 }
 
+// The Shutdown of an HTTP server may have used up the context.
+func TestShutdownWithAnEndedContextFailsOnlyWhileWorkIsRunning(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		c := newCluster(t, 1)
+		require.NoError(t, newLocker(t, c).Shutdown(ended))
+
+		l := newLocker(t, c)
+		result := make(chan error, 1)
+		go func() {
+			result <- l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+				time.Sleep(time.Minute)
+				return nil
+			})
+		}()
+		time.Sleep(time.Second)
+		for range 2 {
+			require.ErrorIs(t, l.Shutdown(ended), context.Canceled)
+		}
+		<-result
+		require.NoError(t, l.Shutdown(ended))
+	})
+}
+
 // busyLocker returns a Locker with more calls of Do than its node can release in four node timeouts.
 func busyLocker(t *testing.T, opts ...redlock.LockOption) (*redlock.Locker, *redlocktest.Node) {
 	t.Helper()

@@ -124,7 +124,7 @@ func (c *candidate) log(err error) {
 	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && errors.Is(err, redlock.ErrNoQuorum) && now >= c.quietUntil {
 		logger, c.quietUntil = slog.Default(), now+time.Minute
 	}
-	logger.Warn("not leading", "name", c.name, "reason", err)
+	c.locker.Locks.Queued(logger).Warn("not leading", "name", c.name, "reason", err)
 }
 
 // result is what Run returns when its context has ended.
