@@ -16,7 +16,7 @@ import (
 type obstacle struct {
 	cause         fault.Fault
 	key           string // of the lock that has met it first, which identifies the shard of a cluster
-	keyWasFree    bool   // An acquisition of that key has met it, instead of a holder.
+	keyWasFree    bool   // An acquisition of that key has met it. A held key would have given a refusal.
 	stopsRenewals bool   // A renewal of any lock has met it.
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/internal/asynclog"
 )
 
 // Pauses between two terms, or two attempts to be elected.
@@ -48,7 +49,8 @@ const (
 // the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
 //
 // If the Locker has no logger, Run reports to [slog.Default] that it cannot reach a quorum of nodes,
-// as with a wrong port. It does so once a minute at most.
+// as with a wrong port. It does so once a minute at most. A logger that blocks does not keep Run from
+// competing, but Run returns only when its lines are written.
 //
 // Run also keeps trying after a permanent failure, such as a missing permission,
 // because it may be corrected on the nodes. If ctx ends and Run has neither led nor seen another
@@ -57,13 +59,14 @@ const (
 // Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
-	name = strings.Clone(name) // The log may be written after Run has returned.
+	name = strings.Clone(name) // A log handler may keep it after Run has returned.
 	set := node.SetOf(locker)
 	opts = append([]redlock.LockOption{
 		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64),
 		config.Exclusive("leadership"), config.CallsAgain(),
 	}, opts...)
-	c := candidate{locker: set, name: name}
+	c := candidate{locker: set, name: name, lines: asynclog.New(set.Logger)}
+	defer c.lines.Close()
 	for pause := usualPause; ; {
 		var failed error
 		var elected time.Duration
@@ -101,6 +104,8 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 type candidate struct {
 	locker *node.Set
 	name   string
+	// lines is not the Locker's queue, because its Close must not wait for the default logger.
+	lines *asynclog.Queue
 
 	competed   bool          // it has led, or others were ahead of it
 	refusal    error         // the latest permanent failure
@@ -124,7 +129,7 @@ func (c *candidate) log(err error) {
 	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && errors.Is(err, redlock.ErrNoQuorum) && now >= c.quietUntil {
 		logger, c.quietUntil = slog.Default(), now+time.Minute
 	}
-	c.locker.Locks.Queued(logger).Warn("not leading", "name", c.name, "reason", err)
+	c.lines.Logger(logger).Warn("not leading", "name", c.name, "reason", err)
 }
 
 // result is what Run returns when its context has ended.

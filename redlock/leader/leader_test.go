@@ -217,7 +217,6 @@ func TestALeaderThatFailsPausesForLongerAndLonger(t *testing.T) {
 			return nil
 		}))
 		assert.InDelta(t, 5+9+2*60, terms, 5, "after 2, 4, 8, 16, 32, 60, 60… seconds, and then after one")
-		require.NoError(t, l.Close())
 		assert.Contains(t, log.String(), harness.ErrTest.Error())
 	})
 }
@@ -277,7 +276,6 @@ func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
 			err := leader.Run(ctx, l, harness.Job, idle)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "NOAUTH")
-			require.NoError(t, l.Close())
 			assert.Equal(t, lines, strings.Count(logged.String(), "not leading"))
 		})
 	}
@@ -293,31 +291,28 @@ func TestACandidateWithoutALoggerReportsThatItReachesNoNode(t *testing.T) {
 		c.Node(0).Stop()
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()
-		l := harness.ColdLocker(t, c)
-		require.NoError(t, leader.Run(ctx, l, harness.Job, idle))
-		require.NoError(t, l.Close())
+		require.NoError(t, leader.Run(ctx, harness.ColdLocker(t, c), harness.Job, idle))
 		assert.Equal(t, 2, strings.Count(logged.String(), "not leading"))
 	})
 }
 
 // It is not parallel, because it redirects the default logger.
-func TestACandidateLeadsAfterAnOutageAlthoughItsLogBlocks(t *testing.T) {
+func TestALogThatBlocksDelaysNeitherAnElectionNorShutdown(t *testing.T) {
 	defer log.SetOutput(log.Writer())
-	for _, opts := range [][]redlock.Option{nil, {redlock.WithLogger(slog.Default())}} {
-		synctest.Test(t, func(t *testing.T) {
-			unread, output := io.Pipe()
-			defer unread.Close()
-			log.SetOutput(output)
-			c := harness.NewCluster(t, 1)
-			c.Node(0).Stop()
-			l := harness.ColdLocker(t, c, opts...)
-			go func() { _ = leader.Run(t.Context(), l, harness.Job, idle) }()
-			time.Sleep(10 * time.Second)
-			require.NoError(t, c.Node(0).Restart())
-			time.Sleep(time.Minute)
-			require.NotEmpty(t, c.Holders(harness.Job))
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		unread, output := io.Pipe()
+		defer unread.Close()
+		log.SetOutput(output)
+		c := harness.NewCluster(t, 1)
+		c.Node(0).Stop()
+		l := harness.ColdLocker(t, c)
+		go func() { _ = leader.Run(t.Context(), l, harness.Job, idle) }()
+		time.Sleep(10 * time.Second)
+		require.NoError(t, c.Node(0).Restart())
+		time.Sleep(time.Minute)
+		require.NotEmpty(t, c.Holders(harness.Job))
+		require.NoError(t, l.Shutdown(t.Context()))
+	})
 }
 
 func TestCandidatesThatHaveCompetedEndWithoutAnError(t *testing.T) {

@@ -32,7 +32,7 @@ type line struct {
 // New returns a queue that reports dropped lines to a logger.
 func New(to *slog.Logger) *Queue { return &Queue{to: to.Handler()} }
 
-// Logger returns a logger that queues its lines for another, and never waits for that.
+// Logger returns a logger that queues its lines for the given logger, and never blocks.
 func (q *Queue) Logger(to *slog.Logger) *slog.Logger { return slog.New(handler{q, to.Handler()}) }
 
 // Close waits until the lines so far are written. Later ones are ignored.
