@@ -99,7 +99,7 @@ func TestShutdownWithAnEndedContextFailsOnlyWhileWorkIsRunning(t *testing.T) {
 		for range 2 {
 			require.ErrorIs(t, l.Shutdown(ended), context.Canceled)
 		}
-		<-result
+		requireOutcome(t, <-result, redlock.ErrClosed)
 		require.NoError(t, l.Shutdown(ended))
 	})
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
-	"github.com/redquorum/go-redlock/redlock/internal/asynclog"
 )
 
 // Pauses between two terms, or two attempts to be elected.
@@ -49,8 +48,10 @@ const (
 // the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
 //
 // If the Locker has no logger, Run reports to [slog.Default] that it cannot reach a quorum of nodes,
-// as with a wrong port. It does so once a minute at most. A logger that blocks does not keep Run from
-// competing, but Run returns only when its lines are written.
+// as with a wrong port. It does so once a minute at most.
+//
+// A logger that blocks does not keep Run from competing. While one line is being written, Run drops
+// further ones. It waits for that line before it returns.
 //
 // Run also keeps trying after a permanent failure, such as a missing permission,
 // because it may be corrected on the nodes. If ctx ends and Run has neither led nor seen another
@@ -59,18 +60,25 @@ const (
 // Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
 // after [redlock.Locker.Shutdown] or Close.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
-	name = strings.Clone(name) // A log handler may keep it after Run has returned.
+	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)
 	opts = append([]redlock.LockOption{
 		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64),
 		config.Exclusive("leadership"), config.CallsAgain(),
 	}, opts...)
-	c := candidate{locker: set, name: name, lines: asynclog.New(set.Logger)}
-	defer c.lines.Close()
+	c := candidate{locker: set, name: name, logging: make(chan struct{}, 1)}
+	err := c.compete(ctx, locker, lead, opts)
+	c.awaitLog() // If this were deferred, a logger that blocks would hold up a panic of lead.
+	return err
+}
+
+// compete is the loop of Run.
+func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead func(context.Context, *redlock.Lock) error, opts []redlock.LockOption) error {
+	set := c.locker
 	for pause := usualPause; ; {
 		var failed error
 		var elected time.Duration
-		err := locker.Do(ctx, name, func(ctx context.Context, term *redlock.Lock) error {
+		err := locker.Do(ctx, c.name, func(ctx context.Context, term *redlock.Lock) error {
 			elected, c.competed = set.Clock.Elapsed(), true
 			if err := lead(ctx, term); ctx.Err() == nil {
 				failed = err
@@ -104,12 +112,11 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 type candidate struct {
 	locker *node.Set
 	name   string
-	// lines is not the Locker's queue, because its Close must not wait for the default logger.
-	lines *asynclog.Queue
 
 	competed   bool          // it has led, or others were ahead of it
 	refusal    error         // the latest permanent failure
 	quietUntil time.Duration // the default logger gets nothing before then
+	logging    chan struct{} // is full while a line is being written
 }
 
 // note takes the result of one call of Do.
@@ -123,14 +130,25 @@ func (c *candidate) note(err error) {
 	}
 }
 
-// log reports why the candidate does not lead.
+// log reports why the candidate does not lead, and never blocks. It does not use the Locker's queue,
+// because Locker.Close would then wait for a default logger that the program has not chosen.
 func (c *candidate) log(err error) {
 	logger := c.locker.Logger
 	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && errors.Is(err, redlock.ErrNoQuorum) && now >= c.quietUntil {
 		logger, c.quietUntil = slog.Default(), now+time.Minute
 	}
-	c.lines.Logger(logger).Warn("not leading", "name", c.name, "reason", err)
+	select {
+	case c.logging <- struct{}{}:
+		go func() {
+			logger.Warn("not leading", "name", c.name, "reason", err)
+			<-c.logging
+		}()
+	default: // Lines are at least a second apart, so only a logger that stalls loses any.
+	}
 }
+
+// awaitLog waits until the last line is written. No further line is written afterwards.
+func (c *candidate) awaitLog() { c.logging <- struct{}{} }
 
 // result is what Run returns when its context has ended.
 func (c *candidate) result() error {

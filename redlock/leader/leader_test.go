@@ -315,6 +315,31 @@ func TestALogThatBlocksDelaysNeitherAnElectionNorShutdown(t *testing.T) {
 	})
 }
 
+// slowLog takes a minute for each line.
+type slowLog struct{ lines int }
+
+func (l *slowLog) Write(line []byte) (int, error) {
+	time.Sleep(time.Minute)
+	l.lines++
+	return len(line), nil
+}
+
+func TestRunWaitsForOneLineOfASlowLog(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		var slow slowLog
+		l := harness.NewLocker(t, harness.NewCluster(t, 1), redlock.WithLogger(slog.New(slog.NewTextHandler(&slow, nil))))
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		terms := 0
+		require.NoError(t, leader.Run(ctx, l, harness.Job, func(context.Context, *redlock.Lock) error {
+			terms++
+			return harness.ErrTest
+		}))
+		assert.Equal(t, 4, terms, "at 0, 2, 6 and 14 seconds")
+		assert.Equal(t, 1, slow.lines)
+	})
+}
+
 func TestCandidatesThatHaveCompetedEndWithoutAnError(t *testing.T) {
 	synctest.Test(harness.Parallel(t), func(t *testing.T) {
 		c := harness.NewCluster(t, 1)

@@ -12,7 +12,7 @@ import (
 // Size is how many lines may wait. Further ones are dropped and counted.
 const Size = 1024
 
-// A Queue passes lines on to their handlers, in order, on a goroutine that runs only while lines wait.
+// A Queue passes lines on to a handler, in order, on a goroutine that runs only while lines wait.
 type Queue struct {
 	to     slog.Handler
 	writer sync.WaitGroup
@@ -29,11 +29,11 @@ type line struct {
 	record slog.Record
 }
 
-// New returns a queue that reports dropped lines to a logger.
+// New returns a queue for the handler of a logger.
 func New(to *slog.Logger) *Queue { return &Queue{to: to.Handler()} }
 
-// Logger returns a logger that queues its lines for the given logger, and never blocks.
-func (q *Queue) Logger(to *slog.Logger) *slog.Logger { return slog.New(handler{q, to.Handler()}) }
+// Logger returns a logger that never waits for the queue's handler.
+func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q, q.to}) }
 
 // Close waits until the lines so far are written. Later ones are ignored.
 func (q *Queue) Close() {
