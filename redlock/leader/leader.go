@@ -51,7 +51,7 @@ const (
 // as with a wrong port. It does so once a minute at most.
 //
 // A logger that blocks does not keep Run from competing. While one line is being written, Run drops
-// further ones. It waits for that line before it returns.
+// further ones. Before it returns, it waits for the line that is being written.
 //
 // Run also keeps trying after a permanent failure, such as a missing permission,
 // because it may be corrected on the nodes. If ctx ends and Run has neither led nor seen another
