@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -40,6 +41,11 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 		os.Exit(0)
+	}
+	flag.Parse()
+	if !testing.Short() {
+		// The build must not count towards a test's time limit. The tests that need it report its error.
+		_, _ = command()
 	}
 	end := nodes.KeepSpares()
 	status := m.Run()
