@@ -302,6 +302,21 @@ func tooLate(err error) bool {
 	return strings.Contains(err.Error(), "too late") || strings.Contains(err.Error(), "too little of the")
 }
 
+// overdueGrants counts the grants that came after the node timeout, if the error blames that. A Resume
+// that has given up on a node still waits for the others, and so can see these.
+func (w *world) overdueGrants(failed *redlock.QuorumError) int {
+	if !strings.Contains(failed.Detail, "only after the node timeout") {
+		return 0
+	}
+	count := 0
+	for _, node := range failed.Nodes {
+		if node.Vote == redlock.VoteGranted && w.byAll(node.Took) >= nodeTimeout {
+			count++
+		}
+	}
+	return count
+}
+
 // grantedLocked reports whether a quorum has granted the names to the process since then.
 func (w *world) grantedLocked(p *process, names []string, since time.Time) bool {
 	count := 0
@@ -359,7 +374,8 @@ func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
 	switch failed.Op {
 	case "renew", "acquire": // a number for what was renewed
 		w.counts["renewed without a quorum"]++
-		if !tooLate(err) && (failed.Granted >= size || failed.Refused > w.nodes-size) {
+		granted := failed.Granted - w.overdueGrants(failed)
+		if !tooLate(err) && (granted >= size || failed.Refused > w.nodes-size) {
 			w.violatedLocked("%s: no quorum to renew %v, though it had decided: %v", p, h.Names(), err)
 		}
 		if h.firm && time.Now().Before(until) {
