@@ -304,13 +304,13 @@ func tooLate(err error) bool {
 
 // overdueGrants counts the grants that came after the node timeout, if the error blames that. A Resume
 // that has given up on a node still waits for the others, and so can see these.
-func (w *world) overdueGrants(failed *redlock.QuorumError) int {
+func overdueGrants(failed *redlock.QuorumError) int {
 	if !strings.Contains(failed.Detail, "only after the node timeout") {
 		return 0
 	}
 	count := 0
 	for _, node := range failed.Nodes {
-		if node.Vote == redlock.VoteGranted && w.byAll(node.Took) >= nodeTimeout {
+		if node.Vote == redlock.VoteGranted && node.Took >= nodeTimeout {
 			count++
 		}
 	}
@@ -374,7 +374,7 @@ func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
 	switch failed.Op {
 	case "renew", "acquire": // a number for what was renewed
 		w.counts["renewed without a quorum"]++
-		granted := failed.Granted - w.overdueGrants(failed)
+		granted := failed.Granted - overdueGrants(failed)
 		if !tooLate(err) && (granted >= size || failed.Refused > w.nodes-size) {
 			w.violatedLocked("%s: no quorum to renew %v, though it had decided: %v", p, h.Names(), err)
 		}
