@@ -257,7 +257,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		fmt.Sprintf("Each pair makes one attempt on a new name. The subjects take turns in rounds of %s to %s, and times and ratios are medians",
 			oneNodeRound, usualRound),
 		"over these. A ratio above 1 is slower than the time in its row, and **the fastest peer in each row is bold**. Between runs, times vary",
-		"by a quarter, and most ratios by up to a fifth. Garbage is collected every 4 MB, as in a small program. With a larger heap, our lead at 64 goroutines is about a",
+		"by a quarter or more, and most ratios by up to a fifth. Garbage is collected every 4 MB, as in a small program. With a larger heap, the peers' ratios at 64 goroutines are about a",
 		"tenth larger.", "",
 		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections.",
 			nodeTimeout, lockTTL, idleConns),
