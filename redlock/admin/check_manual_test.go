@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/decide/outage"
 )
 
 // advisedTimes are the guards and the TTLs that one source gives.
@@ -20,7 +22,7 @@ type advisedTimes struct {
 }
 
 var (
-	guardInText = regexp.MustCompile(`(?:Guard\(|_GUARD=|_GUARD, value: |-guard |and (?:a )?guard of )([1-9]\d*)(?: ?s\b|\*time.Second)`)
+	guardInText = regexp.MustCompile(`(?:Guard\(|_GUARD=|_GUARD, value: |-guard |and (?:a )?guard of )([1-9]\d*)(?: ?s\b| ?\* ?time.Second)`)
 	ttlInText   = regexp.MustCompile(`(?:WithTTL\(|_TTL=|_TTL, value: |--ttl |a TTL (?:and guard )?of )(\d+)(?: ?s\b|\*time.Second)`)
 )
 
@@ -60,10 +62,12 @@ func timesOfCheck(t *testing.T, nodes int, given string, servers ...change) advi
 // Users take their program from one page, their crontab from another, and their variables from check.
 func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 	const restOfBlock = "(?s:.*?)```"
+	const twoLockers = "redlock/example_short_test.go"
 	readme := func(start string) advisedTimes { return timesOfPage(t, "README.md", start+restOfBlock) }
 	recipe := func(heading string) advisedTimes {
 		return timesOfPage(t, "docs/setup.md", "# "+heading+"\n(?s:.*?)```sh"+restOfBlock)
 	}
+	ttlAndGuardOfShortWork := fmt.Sprint("a TTL and guard of ", outage.ShortTTL)
 	forAnyReplica := []advisedTimes{
 		readme(`redlock.NewWithPools\(`),
 		timesOfPage(t, "docs/command.md", "```"+restOfBlock),
@@ -81,6 +85,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 			readme(`redis\+sentinel://`),
 			recipe("One Redis"),
 			recipe("Redis Cluster"),
+			timesOfPage(t, twoLockers, `long, err = .*`),
 			timesOfPage(t, "docs/services.md", `\| (Bitnami|Valkey operator).*`),
 			timesOfCheck(t, 1, "", withReplica),
 			timesOfCheck(t, 1, "", clustered),
@@ -89,6 +94,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 		"Sentinels, beside earlier releases": append(slices.Clip(forSentinels), timesIn(t, "0.11.0", "a TTL and guard of 20 s")),
 		"DNS":                                {recipe("A failover by DNS"), timesOfCheck(t, 1, "FAILOVER_GUARD=30s FAILOVER_DELAY=20s")},
 		"no replica":                         {timesOfPage(t, "README.md", `"localhost:6379".*`), timesOfCheck(t, 1, "")},
+		"short work":                         {recipe("Short locks"), timesOfPage(t, twoLockers, `short, err = .*`), timesIn(t, "check", ttlAndGuardOfShortWork)},
 		"independent servers":                {readme(`localhost:6385`), recipe("Three independent servers"), timesOfCheck(t, 3, "")},
 	} {
 		for _, rival := range all {

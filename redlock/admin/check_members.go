@@ -19,8 +19,8 @@ type crew struct {
 	guarded    bool
 	hasPeers   bool          // its list has other nodes
 	longestTTL time.Duration // that the guards allow; 0 without a guard
-	margin     guardMargin
-	members    []Member // one for each entry
+	ttlRemarks string        // These end a fix that raises the TTL.
+	members    []Member      // one for each entry
 }
 
 func newCrew(name string, r survey.Roster, guarded bool) *crew {

@@ -34,6 +34,9 @@ type Piece struct {
 	// Unwatched says that the piece shows no context for the work, and so learns of a loss only at the release.
 	Unwatched bool
 
+	// NewLocker is set if the piece makes its own Locker. Other pieces get one for a master with a replica.
+	NewLocker func(addrs []string, opts ...redlock.Option) (*redlock.Locker, error)
+
 	Run func(ctx context.Context, locker *redlock.Locker, s *Scene) error
 }
 
@@ -67,7 +70,7 @@ func (s *Scene) Print(values ...any) { s.Println(values...) }
 // Printf is like [Scene.Println], and ignores the format.
 func (s *Scene) Printf(_ string, values ...any) { s.Println(values...) }
 
-// Work takes two TTLs. It stops with an error when its context ends, as the guide demands.
+// Work takes at least two TTLs. It stops with an error when its context ends, as the guide demands.
 func (s *Scene) Work(ctx context.Context, _ *redlock.Lock) error {
 	var events outcome
 	if !s.begun { // A piece that repeats its work meets them only once.
@@ -160,12 +163,19 @@ func (p *Piece) Try(t *testing.T) {
 	}
 }
 
-// play runs the piece with the settings for a master with a replica, after the guard's first pause.
+func (p *Piece) newLocker(nodes *redlocktest.Cluster) (*redlock.Locker, error) {
+	opts := []redlock.Option{redlock.WithDialer(nodes.Dial), redlock.WithOutageTolerance(15 * time.Second)}
+	if p.NewLocker != nil {
+		return p.NewLocker(nodes.Addrs(), opts...)
+	}
+	return redlock.New(nodes.Addrs(), append(opts, redlock.WithFailoverGuard(30*time.Second), redlock.WithTTL(30*time.Second))...)
+}
+
+// play runs the piece after the guard's first pause.
 func (p *Piece) play(t *testing.T, o outcome) *Scene {
 	t.Helper()
 	nodes := redlocktest.StartPiped(t, 1)
-	locker, err := redlock.New(nodes.Addrs(), redlock.WithDialer(nodes.Dial),
-		redlock.WithFailoverGuard(30*time.Second), redlock.WithTTL(30*time.Second), redlock.WithOutageTolerance(15*time.Second))
+	locker, err := p.newLocker(nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
