@@ -2,12 +2,18 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"net"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/exporter"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/redlock"
 )
+
+const showsOtherData = "without a key prefix or a pattern, the exporter can show the keys of other data, such as the ids of logins, " +
+	"to everybody who reaches it; give it a pattern of your locks' names, as in 'order:*', or '*' if the database has only locks"
 
 func newExporter(after rest) *cli.Command {
 	return &cli.Command{
@@ -24,7 +30,10 @@ every 2 seconds whether the guard pauses new locks.
 
 It never shows a token. But it does show the names of locks and the labels of their
 holders to everybody who can reach the address. It is a loopback address unless --listen
-says otherwise.`,
+says otherwise.
+
+Without a key prefix, it takes other data with a TTL for locks, and shows their keys too,
+such as the ids of logins. So give it a pattern then, as in: redlock exporter 'order:*'`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "listen", Usage: "the `ADDRESS` to serve on", Value: "127.0.0.1:9379"},
 			everyFlag(),
@@ -46,7 +55,16 @@ says otherwise.`,
 			if err != nil {
 				return err
 			}
+			if pattern == "" && lacksKeyPrefix(locker) {
+				loggerAt(c, slog.LevelWarn).Warn(showsOtherData)
+			}
 			return exporter.Serve(ctx, listener, locker, pattern, c.Duration("every"), c.Root().Writer)
 		},
 	}
+}
+
+// lacksKeyPrefix reports whether the Locker's list of nodes, or either list of a move, has no key prefix.
+func lacksKeyPrefix(locker *redlock.Locker) bool {
+	c := node.SetOf(locker).Locker
+	return c.KeyPrefix == "" || c.Previous != nil && c.Previous.KeyPrefix == ""
 }
