@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -131,6 +132,20 @@ func TestDoTellsThatTheLockWasLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDoNamesALossOnceThoughTheFunctionReturnsItToo(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		var loss error
+		err := newLocker(t, newCluster(t, 1)).Do(t.Context(), job, func(ctx context.Context, _ *redlock.Lock) error {
+			<-ctx.Done()
+			loss = context.Cause(ctx)
+			return fmt.Errorf("%w: %w", errTest, loss)
+		}, redlock.WithAutoRenew(false))
+		requireOutcome(t, err, redlock.ErrLost)
+		require.ErrorIs(t, err, errTest)
+		require.Equal(t, 1, strings.Count(err.Error(), loss.Error()), err)
+	})
 }
 
 func TestDoTellsThatTheLockHadBeenLostAtTheRelease(t *testing.T) {
