@@ -134,18 +134,31 @@ func TestDoTellsThatTheLockWasLost(t *testing.T) {
 	}
 }
 
+// opaqueError wraps an error without showing its text, as the errors of many programs do.
+type opaqueError struct{ cause error }
+
+func (opaqueError) Error() string   { return "the order has failed" }
+func (e opaqueError) Unwrap() error { return e.cause }
+
 func TestDoNamesALossOnceThoughTheFunctionReturnsItToo(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		var loss error
-		err := newLocker(t, newCluster(t, 1)).Do(t.Context(), job, func(ctx context.Context, _ *redlock.Lock) error {
-			<-ctx.Done()
-			loss = context.Cause(ctx)
-			return fmt.Errorf("%w: %w", errTest, loss)
-		}, redlock.WithAutoRenew(false))
-		requireOutcome(t, err, redlock.ErrLost)
-		require.ErrorIs(t, err, errTest)
-		require.Equal(t, 1, strings.Count(err.Error(), loss.Error()), err)
-	})
+	for name, wrap := range map[string]func(error) error{
+		"as it is":         func(cause error) error { return cause },
+		"without its text": func(cause error) error { return opaqueError{cause} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				var loss error
+				err := newLocker(t, newCluster(t, 1)).Do(t.Context(), job, func(ctx context.Context, _ *redlock.Lock) error {
+					<-ctx.Done()
+					loss = context.Cause(ctx)
+					return wrap(loss)
+				}, redlock.WithAutoRenew(false))
+				requireOutcome(t, err, redlock.ErrLost)
+				require.ErrorIs(t, err, wrap(loss))
+				require.Equal(t, 1, strings.Count(err.Error(), loss.Error()), err)
+			})
+		})
+	}
 }
 
 func TestDoTellsThatTheLockHadBeenLostAtTheRelease(t *testing.T) {

@@ -14,15 +14,15 @@ import (
 // newLockers returns one Locker for work of a few seconds at most, and one for all other work. Both get
 // the same nodes and options, so they cannot differ in their database, key prefix or failover delay.
 func newLockers(nodes []string, shared ...redlock.Option) (short, long *redlock.Locker, err error) {
-	withTTLAndGuard := func(d time.Duration) (*redlock.Locker, error) {
-		times := []redlock.Option{redlock.WithTTL(d), redlock.WithFailoverGuard(d)}
+	withTTLAndGuard := func(ttl, guard time.Duration) (*redlock.Locker, error) {
+		times := []redlock.Option{redlock.WithTTL(ttl), redlock.WithFailoverGuard(guard)}
 		return redlock.New(nodes, slices.Concat(shared, times)...)
 	}
-	short, err = withTTLAndGuard(10 * time.Second)
+	short, err = withTTLAndGuard(10*time.Second, 10*time.Second)
 	if err != nil {
 		return nil, nil, err
 	}
-	long, err = withTTLAndGuard(30 * time.Second) // If your recipe has a longer guard, as for DNS, take that.
+	long, err = withTTLAndGuard(30*time.Second, 30*time.Second) // If your recipe has longer times, as for DNS, take those.
 	if err != nil {
 		return nil, nil, errors.Join(err, short.Close())
 	}

@@ -22,7 +22,7 @@ type advisedTimes struct {
 }
 
 var (
-	guardInText = regexp.MustCompile(`(?:Guard\(|_GUARD=|_GUARD, value: |-guard |and (?:a )?guard of )([1-9]\d*)(?: ?s\b| ?\* ?time.Second)`)
+	guardInText = regexp.MustCompile(`(?:Guard\(|_GUARD=|_GUARD, value: |-guard |and (?:a )?guard of )([1-9]\d*)(?: ?s\b|\*time.Second)`)
 	ttlInText   = regexp.MustCompile(`(?:WithTTL\(|_TTL=|_TTL, value: |--ttl |a TTL (?:and guard )?of )(\d+)(?: ?s\b|\*time.Second)`)
 )
 
@@ -53,6 +53,16 @@ func timesOfPage(t *testing.T, page, passage string) advisedTimes {
 	return timesIn(t, fmt.Sprintf("%s at %q", page, passage), strings.Join(passages, "\n"))
 }
 
+// timesOfExample returns the times of one Locker in the example of short and long work.
+func timesOfExample(t *testing.T, locker string) advisedTimes {
+	t.Helper()
+	text, err := os.ReadFile("../example_short_test.go")
+	require.NoError(t, err)
+	call := regexp.MustCompile(locker + `, err = withTTLAndGuard\((\S+), (\S+)\)`).FindSubmatch(text)
+	require.NotNil(t, call, locker)
+	return timesIn(t, "the example's Locker "+locker, fmt.Sprintf("WithTTL(%s), WithFailoverGuard(%s)", call[1], call[2]))
+}
+
 func timesOfCheck(t *testing.T, nodes int, given string, servers ...change) advisedTimes {
 	t.Helper()
 	v := judge(serversWith(t, nodes, given, servers...), nil)
@@ -62,7 +72,6 @@ func timesOfCheck(t *testing.T, nodes int, given string, servers ...change) advi
 // Users take their program from one page, their crontab from another, and their variables from check.
 func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 	const restOfBlock = "(?s:.*?)```"
-	const twoLockers = "redlock/example_short_test.go"
 	readme := func(start string) advisedTimes { return timesOfPage(t, "README.md", start+restOfBlock) }
 	recipe := func(heading string) advisedTimes {
 		return timesOfPage(t, "docs/setup.md", "# "+heading+"\n(?s:.*?)```sh"+restOfBlock)
@@ -85,7 +94,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 			readme(`redis\+sentinel://`),
 			recipe("One Redis"),
 			recipe("Redis Cluster"),
-			timesOfPage(t, twoLockers, `long, err = .*`),
+			timesOfExample(t, "long"),
 			timesOfPage(t, "docs/services.md", `\| (Bitnami|Valkey operator).*`),
 			timesOfCheck(t, 1, "", withReplica),
 			timesOfCheck(t, 1, "", clustered),
@@ -94,7 +103,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 		"Sentinels, beside earlier releases": append(slices.Clip(forSentinels), timesIn(t, "0.11.0", "a TTL and guard of 20 s")),
 		"DNS":                                {recipe("A failover by DNS"), timesOfCheck(t, 1, "FAILOVER_GUARD=30s FAILOVER_DELAY=20s")},
 		"no replica":                         {timesOfPage(t, "README.md", `"localhost:6379".*`), timesOfCheck(t, 1, "")},
-		"short work":                         {recipe("Short locks"), timesOfPage(t, twoLockers, `short, err = .*`), timesIn(t, "check", ttlAndGuardOfShortWork)},
+		"short work":                         {recipe("Short locks"), timesOfExample(t, "short"), timesIn(t, "check", ttlAndGuardOfShortWork)},
 		"independent servers":                {readme(`localhost:6385`), recipe("Three independent servers"), timesOfCheck(t, 3, "")},
 	} {
 		for _, rival := range all {
