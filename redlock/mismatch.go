@@ -37,7 +37,7 @@ func (k *Lock) compareGuard(holder scripts.Acquired) {
 	}
 	l.logShortGuard.Do(func() {
 		l.log.Error("a holder's key outlasts this client's guard, so a lock may get two holders after a restart or failover; "+
-			"give all clients the same guard and failover delay, and all callers of a job the same window and wait",
+			"give all clients of this name the same guard and failover delay, and all callers of a job the same window and wait",
 			"names", k.names, "owner", ownerOf(holder), "left", holder.Wait, "guard", guard)
 	})
 }
