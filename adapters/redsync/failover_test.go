@@ -49,7 +49,7 @@ func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
 				c.Node(0).SetError("READONLY You can't write against a read only replica.", "SET", "ZADD")
 				rs := newRedsync(t, c)
-				time.AfterFunc(time.Second, func() { c.Node(0).Set(job, "another holder", time.Hour) })
+				c.Node(0).Set(job, "another holder", time.Hour)
 				took := timed(func() { require.ErrorContains(t, rs.NewMutex(job, delay).Lock(), "READONLY") })
 				assert.Greater(t, took, 3*time.Second, "it makes all its tries")
 			})

@@ -2,9 +2,11 @@ package node_test
 
 import (
 	"net"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
@@ -53,29 +55,47 @@ func TestAWritableMasterGrantsNothingOnceItIsDemoted(t *testing.T) {
 
 // Whether a Locker knows of a demotion depends on which commands it has sent since. A waiter must
 // get the same answer either way.
-func TestADemotedMasterStillSaysWhoHoldsALock(t *testing.T) {
-	for _, readOnly := range []string{"yes", "no"} {
-		t.Run("replica-read-only "+readOnly, func(t *testing.T) {
+func TestADemotedMasterReportsNoHolder(t *testing.T) {
+	for _, setting := range []string{"CONFIG SET replica-read-only yes", "CONFIG SET replica-read-only no", "ACL SETUSER default -info"} {
+		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
-			g, err := servers.For(t).Group("locks", 0, 0, "replica-read-only "+readOnly)
+			g, err := servers.For(t).Group("locks", 0, 0)
 			require.NoError(t, err)
+			words := strings.Fields(setting)
+			do(t, g.Master, words[0], redis.Args{}.AddFlat(words[1:])...)
 			before := locker(t, g.Master.Addr())
-			_, err = before.TryAcquire(t.Context(), "held", redlock.WithTTL(time.Hour), redlock.WithOwner("web1"))
+			_, err = before.TryAcquire(t.Context(), "held", redlock.WithTTL(time.Hour))
 			require.NoError(t, err)
 			do(t, g.Master, "REPLICAOF", "127.0.0.1", portOf(g.Master)) // It never syncs, and so keeps its keys.
 
 			for _, l := range []*redlock.Locker{before, locker(t, g.Master.Addr())} {
 				for _, opts := range [][]redlock.LockOption{nil, {redlock.WithFencing(true)}, {redlock.WithShared(true)}} {
-					_, err = l.TryAcquire(t.Context(), "held", opts...)
-					require.ErrorIs(t, err, redlock.ErrTaken)
-					require.ErrorContains(t, err, "web1")
-					_, err = l.TryAcquire(t.Context(), "free", opts...)
-					require.ErrorIs(t, err, redlock.ErrNoQuorum)
-					require.ErrorContains(t, err, "READONLY")
+					for _, name := range []string{"held", "free"} {
+						_, err = l.TryAcquire(t.Context(), name, opts...)
+						require.ErrorIs(t, err, redlock.ErrNoQuorum, name)
+						require.ErrorContains(t, err, "READONLY", name)
+					}
 				}
 			}
 			require.Equal(t, []any{[]byte("held")}, do(t, g.Master, "KEYS", "*"))
 			do(t, g.Master, "REPLICAOF", "NO", "ONE") // Otherwise Close waits in vain to delete the key.
 		})
 	}
+}
+
+func TestAMemberOfAClusterThatIsDownReportsNoHolder(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 0, "cluster-allow-reads-when-down yes")
+	require.NoError(t, err)
+	member := c.Shards[0].Master
+	do(t, member, "SET", "held", "another holder", "EX", 3600)
+	do(t, member, "CLUSTER", "DELSLOTS", 0) // A cluster is down while any slot has no owner.
+	require.NoError(t, servers.Await("the cluster to be down", func() (bool, error) {
+		_, refused := member.Do("SET", "held", "", "NX")
+		return refused != nil, nil
+	}))
+
+	_, err = locker(t, "redis+cluster://"+member.Addr()).TryAcquire(t.Context(), "held")
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	require.ErrorContains(t, err, "cluster is down")
 }
