@@ -70,6 +70,37 @@ func TestAReplicaReportsNoWaitingWriter(t *testing.T) {
 	})
 }
 
+// A job does not rely on its attempt alone, but also reads the key on all nodes.
+func TestAJobIsNotSkippedForAKeyThatItReadsAtAReplica(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Node(0).Stop()
+		require.NoError(t, c.Node(0).Restart()) // During its pause, the restart guard sends no attempt.
+		holdJob(c.Node(0))
+		demote(c.Node(0))
+		_, err := coldLocker(t, c, redlock.WithRestartGuard(20*time.Second)).DoOnce(t.Context(), job, 10*time.Second, noWork)
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+func TestAReplicaIsNotAskedForEachPermitOfAFullSemaphore(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const permits = 32
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		for range permits {
+			_, err := semaphore.Acquire(t.Context(), l, job, permits)
+			require.NoError(t, err)
+		}
+		before := calls(c)[0]
+		demote(c.Node(0))
+		each(c, []int{1, 2}, func(n *redlocktest.Node) { n.SetDelay(10 * time.Millisecond) }) // The replica replies first.
+		_, err := semaphore.TryAcquire(t.Context(), l, job, permits)
+		requireOutcome(t, err, redlock.ErrTaken)
+		assert.Less(t, calls(c)[0]-before, permits/4)
+	})
+}
+
 func TestAStoppedCandidateReportsAReplicaThatShowsALeader(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)

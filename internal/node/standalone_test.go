@@ -11,6 +11,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 func do(t *testing.T, s *servers.Server, command string, args ...any) any {
@@ -81,6 +82,24 @@ func TestADemotedMasterReportsNoHolder(t *testing.T) {
 			do(t, g.Master, "REPLICAOF", "NO", "ONE") // Otherwise Close waits in vain to delete the key.
 		})
 	}
+}
+
+// Such a waiter only surveys the permits, and a write does not show that replica.
+func TestAWaiterForAPermitLearnsThatItsWritableMasterIsDemoted(t *testing.T) {
+	t.Parallel()
+	g, err := servers.For(t).Group("locks", 0, 0, "replica-read-only no")
+	require.NoError(t, err)
+	do(t, g.Master, "SET", "exports/1", "another holder", "EX", 3600)
+	l, result := locker(t, g.Master.Addr()), make(chan error, 1)
+	go func() {
+		_, failed := semaphore.Acquire(t.Context(), l, "exports", 1, redlock.WithMaxWait(time.Minute), redlock.WithOutageTolerance(time.Second))
+		result <- failed
+	}()
+	require.NoError(t, servers.Await("the waiter to queue", func() (bool, error) {
+		return redis.Bool(g.Master.Do("EXISTS", "redlock:queue:exports/1..1"))
+	}))
+	do(t, g.Master, "REPLICAOF", "127.0.0.1", portOf(g.Master))
+	require.ErrorContains(t, <-result, "READONLY")
 }
 
 func TestAMemberOfAClusterThatIsDownReportsNoHolder(t *testing.T) {

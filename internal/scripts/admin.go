@@ -19,8 +19,12 @@ func Inspect(key string) *Call {
 	return call
 }
 
-// Peek is [Inspect] without the side keys.
-func Peek(key string) *Call { return newCall(inspect, []string{key}) }
+// Peek is [Inspect] without the side keys, for a caller that acts on the holder. So a replica reports none.
+func Peek(key string) *Call {
+	call := newCall(inspect, []string{key}, "master")
+	call.readsHolders = true
+	return call
+}
 
 // Guardable fails if the failover guard could not work on the server of the key.
 func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIME") }

@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// Survey reads which of the locks are free.
-func Survey(keys []string) *Call { return newCall(survey, keys) }
+// Survey reads which of the locks are free. A replica reports no holder.
+func Survey(keys []string) *Call {
+	call := newCall(survey, keys)
+	call.readsHolders = true
+	return call
+}
 
 // ParseSurvey returns for how long each of so many keys is held: 0 if it is free, or up to [Forever].
 func ParseSurvey(reply any, keys int) ([]time.Duration, error) {

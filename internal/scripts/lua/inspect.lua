@@ -8,6 +8,8 @@
 --
 -- A value may be megabytes of other data. The side keys are told apart by their types.
 --
+-- With ARGV 1 'master', a replica replies with its error if the key is held; see master.
+--
 -- With ARGV 1 'semaphore', it counts the processes in the queue of a semaphore instead; see permits.
 --
 -- KEYS  the semaphore's key and its queue; without the queue, the reply is 0
@@ -43,7 +45,10 @@ if ARGV[1] == 'semaphore' then
   end) or 0
 end
 
-if ARGV[1] then
+if ARGV[1] == 'master' then
+  local failure = redis.call('PTTL', KEYS[1]) ~= -2 and no_master(KEYS[1])
+  if failure then return failure end
+elseif ARGV[1] then
   local set, value = KEYS[2], redis.call('GETRANGE', KEYS[1], 0, 256)
   if string.find(value, SHARED_MARKER, 1, true) ~= 1 then return {0, 0, 0, {}} end
   if not set then return false end
