@@ -83,6 +83,21 @@ func TestAJobIsNotSkippedForAKeyThatItReadsAtAReplica(t *testing.T) {
 	})
 }
 
+func TestAJobIsNotRepeatedIfOnlyAReplicaRemembersItsRun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		holdJob(c.Node(0))
+		demote(c.Node(0))
+		each(c, []int{1, 2}, func(n *redlocktest.Node) {
+			n.Stop()
+			require.NoError(t, n.Restart())
+		})
+		ran, err := coldLocker(t, c, redlock.WithRestartGuard(20*time.Second)).DoOnce(t.Context(), job, 10*time.Second, noWork)
+		assert.False(t, ran)
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+	})
+}
+
 func TestAReplicaIsNotAskedForEachPermitOfAFullSemaphore(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		const permits = 32

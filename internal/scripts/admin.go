@@ -20,11 +20,7 @@ func Inspect(key string) *Call {
 }
 
 // Peek is [Inspect] without the side keys, for a caller that acts on the holder. So a replica reports none.
-func Peek(key string) *Call {
-	call := newCall(inspect, []string{key}, "master")
-	call.readsHolders = true
-	return call
-}
+func Peek(key string) *Call { return newCall(inspect, []string{key}, "master") }
 
 // Guardable fails if the failover guard could not work on the server of the key.
 func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIME") }

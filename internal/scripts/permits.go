@@ -6,11 +6,7 @@ import (
 )
 
 // Survey reads which of the locks are free. A replica reports no holder.
-func Survey(keys []string) *Call {
-	call := newCall(survey, keys)
-	call.readsHolders = true
-	return call
-}
+func Survey(keys []string) *Call { return newCall(survey, keys) }
 
 // ParseSurvey returns for how long each of so many keys is held: 0 if it is free, or up to [Forever].
 func ParseSurvey(reply any, keys int) ([]time.Duration, error) {
