@@ -56,3 +56,13 @@ func TestTheHoldersOfAReplicaDoNotHideAWrongAddress(t *testing.T) {
 		})
 	}
 }
+
+func TestUnlockReportsNoHolderOfAReplica(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
+		m := locked(t, newRedsync(t, c))
+		c.Node(0).Set(job, "another holder", time.Hour)
+		c.Node(0).SetError("READONLY You can't write against a read only replica.", "SET")
+		_, err := m.Unlock()
+		require.ErrorIs(t, err, redsync.ErrLockAlreadyExpired)
+	})
+}

@@ -19,8 +19,9 @@ func Inspect(key string) *Call {
 	return call
 }
 
-// Peek is [Inspect] without the side keys, for a caller that acts on the holder. So a replica reports none.
-func Peek(key string) *Call { return newCall(inspect, []string{key}, "master") }
+// Peek is [Inspect] without the side keys, for a caller that acts on the holder. So it also finds out
+// whether the key is [Inspected.Stale].
+func Peek(key string) *Call { return newCall(inspect, []string{key}, "peek") }
 
 // Guardable fails if the failover guard could not work on the server of the key.
 func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIME") }
@@ -40,6 +41,8 @@ type Inspected struct {
 	// Waiters is how many are in the key's queue. Dead ones stay there until their turn.
 	// Those with a [PermitSuffix] are left to [InspectSemaphore].
 	Waiters int
+	// Stale says that a replica has shown the key, so its master may have deleted it. Only [Peek] sets it.
+	Stale bool
 	// Err is why the key cannot be a lock's, or may not be read.
 	Err error
 }
@@ -53,7 +56,8 @@ const (
 // ParseInspect reads the reply to [Inspect].
 func ParseInspect(reply any) (Inspected, error) {
 	elements, _ := reply.([]any)
-	if len(elements) != 4 {
+	stale := len(elements) == 5 && elements[4] == int64(1)
+	if len(elements) != 4 && !stale {
 		return Inspected{}, unexpected(inspect, reply)
 	}
 	value, isText := elements[0].([]byte)
@@ -63,7 +67,7 @@ func ParseInspect(reply any) (Inspected, error) {
 	if !isText || !isFence || fence < 0 || fence >= maxFence || !isCount || waiters < 0 || waiters >= maxWaiters {
 		return Inspected{}, unexpected(inspect, reply)
 	}
-	key := Inspected{Fence: fence, Waiters: int(waiters)}
+	key := Inspected{Fence: fence, Waiters: int(waiters), Stale: stale}
 	switch {
 	case isTTL:
 		key.Held, key.Value, key.TTL = true, string(value), ttl

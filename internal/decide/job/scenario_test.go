@@ -18,9 +18,10 @@ import (
 // step". The call begins at 0s, with a window of 20 s and a wait of 2 s unless its first line has
 // other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
 // The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
-// no reply, "readers", "forever" or "stale". A doubt stays in force, and is about the nodes that -maybe marks with
-// a 1, or all. With -previous N, the last N nodes are the previous list of a caller that is moving.
-// With -shared N, the first N of these are in its current list, too.
+// no reply, "readers", "forever", or "stale" or "stale-own" for a replica's key. A doubt stays in
+// force, and is about the nodes that -maybe marks with a 1, or all. With -previous N, the last N nodes
+// are the previous list of a caller that is moving. With -shared N, the first N of these are in its
+// current list, too.
 type scenario struct {
 	call   *job.Call
 	vigil  job.Vigil
@@ -34,7 +35,7 @@ var (
 	failures = map[string]job.Failure{"outage": job.Outage, "refused": job.Refused, "paused": job.Paused, "fatal": job.Fatal}
 	keys     = map[string]job.Key{
 		"?": {}, "-": {Kind: job.Free}, "readers": {Kind: job.Readers, Token: "marker"}, "forever": {Kind: job.Forever, Token: "data"},
-		"stale": {Kind: job.Stale},
+		"stale": {Kind: job.Stale, Token: "a"}, "stale-own": {Kind: job.Stale, Token: "own"},
 	}
 	reasons = [...]string{"unanswered", "split", "never-ends", "shared", "own-token", "unconfirmed", "unseen"}
 )

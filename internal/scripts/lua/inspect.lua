@@ -8,7 +8,7 @@
 --
 -- A value may be megabytes of other data. The side keys are told apart by their types.
 --
--- With ARGV 1 'master', a replica replies with its error if the key is held; see master.
+-- With ARGV 1 'peek', a replica that has the key appends a 1 to that array; see master.
 --
 -- With ARGV 1 'semaphore', it counts the processes in the queue of a semaphore instead; see permits.
 --
@@ -45,10 +45,8 @@ if ARGV[1] == 'semaphore' then
   end) or 0
 end
 
-if ARGV[1] == 'master' then
-  local failure = redis.call('PTTL', KEYS[1]) ~= -2 and no_master(KEYS[1])
-  if failure then return failure end
-elseif ARGV[1] then
+local peeks = ARGV[1] == 'peek'
+if ARGV[1] and not peeks then
   local set, value = KEYS[2], redis.call('GETRANGE', KEYS[1], 0, 256)
   if string.find(value, SHARED_MARKER, 1, true) ~= 1 then return {0, 0, 0, {}} end
   if not set then return false end
@@ -69,6 +67,7 @@ elseif #holder > 256 then
 else
   left = redis.call('PTTL', KEYS[1])
 end
+if peeks and left >= -1 and no_master(KEYS[1]) then return {holder, left, 0, 0, 1} end
 local counter = KEYS[2] and redis.pcall('GET', KEYS[2])
 counter = type(counter) == 'string' and string.find(counter, '^%d+$') and tonumber(counter) or 0
 if counter >= 9007199254740992 then counter = 0 end
