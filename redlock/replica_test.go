@@ -98,6 +98,23 @@ func TestAJobIsNotRepeatedIfOnlyAReplicaRemembersItsRun(t *testing.T) {
 	})
 }
 
+func TestAJobBesideAReplicaWaitsForTheSlowMasterThatShowsItsRun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		each(c, upTo(3), holdJob)
+		demote(c.Node(0))
+		const delay = 100 * time.Millisecond
+		c.Node(1).SetReplyDelay(delay)
+		elapsed := took(func() {
+			ran, err := l.DoOnce(t.Context(), job, 10*time.Second, noWork)
+			require.NoError(t, err)
+			assert.False(t, ran)
+		})
+		assert.LessOrEqual(t, elapsed, 2*delay, "one attempt and one look")
+	})
+}
+
 func TestAReplicaIsNotAskedForEachPermitOfAFullSemaphore(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		const permits = 32

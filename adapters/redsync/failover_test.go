@@ -64,5 +64,6 @@ func TestUnlockReportsNoHolderOfAReplica(t *testing.T) {
 		c.Node(0).SetError("READONLY You can't write against a read only replica.", "SET")
 		_, err := m.Unlock()
 		require.ErrorIs(t, err, redsync.ErrLockAlreadyExpired)
+		require.NotErrorAs(t, err, new(*redsync.ErrTaken))
 	})
 }
