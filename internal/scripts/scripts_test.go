@@ -548,6 +548,13 @@ func TestRelease(t *testing.T) {
 			then:  state{"b": "other for 10m0s", "e": mine + " for 10m0s"},
 		},
 		{
+			name:  "does not take three locks for one lock with its queue",
+			given: state{"a": mine + " for 10m0s", "c": mine + " for 10m0s"},
+			call:  release("a", "b", "c"),
+			want:  2,
+			then:  state{},
+		},
+		{
 			name:  "is not kept from the rest by a key of the wrong type",
 			given: state{"a": alist, "b": mine + " for 10m0s", "c": alist, "d": mine + " for 10m0s"},
 			call:  release("a", "b", "c", "d"),

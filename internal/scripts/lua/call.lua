@@ -1,4 +1,4 @@
--- call: how a lock goes to the next waiter. The release, unshare and queue scripts begin with it.
+-- call: how a lock goes to the next waiter. The release, unshare and queue scripts include it.
 --
 -- Waiters queue in the sorted set redlock:queue:<key>, by when they came. A waiter is the name of its process, a number,
 -- and how many milliseconds it needs to come, with spaces between. A call is the number, on the channel
