@@ -14,12 +14,26 @@ import (
 )
 
 func TestTheReportIsWellFormed(t *testing.T) {
-	row := &row{key: "pair-1", title: "1 goroutine"}
+	row := &row{topic: topicQuorum, key: "pair-1", title: "1 goroutine"}
 	rep := &report{outcomes: []*outcome{{row, []*result{
 		{subject: nameOurs, perOp: []time.Duration{2, 1, 3}, ops: 3},
 		{subject: nameRedsync, perOp: []time.Duration{8, 4, 3}, ops: 3, failures: 1},
 	}}}}
 	assert.Contains(t, rep.markdown(), "| | go-redlock | redsync, redigo |\n|---|--:|--:|\n| 1 goroutine | 0.0 µs | **4.00×** (1 of 4 failed) |\n")
+}
+
+func TestAFigureOfDoIsTheMedianOfItsRunsWithTheirRange(t *testing.T) {
+	rep := &report{}
+	for run, r := range repeatDo([]*row{{topic: topicDo, title: "1 goroutine"}}) {
+		ours := time.Duration([]int{30, 90, 20, 24, 22}[run]) * time.Microsecond
+		rep.outcomes = append(rep.outcomes, &outcome{r, []*result{
+			{subject: nameOurs, perOp: []time.Duration{ours}, ops: 1},
+			{subject: nameBSM, perOp: []time.Duration{40 * time.Microsecond}, ops: 1, failures: 1},
+			{subject: nameRueidis, perOp: []time.Duration{20 * time.Microsecond}, ops: 1},
+		}})
+	}
+	assert.Contains(t, rep.markdown(),
+		"| 1 goroutine | 1.20 (1.00–4.50) | 24.0 (20.0–90.0) | 40.0 (40.0–40.0) (5 of 10 failed) | **20.0 (20.0–20.0)** |\n")
 }
 
 func TestANewReportLeavesTheOtherMeasurementsOnThePage(t *testing.T) {

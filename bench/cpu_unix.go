@@ -3,8 +3,6 @@
 package main
 
 import (
-	"errors"
-	"os"
 	"syscall"
 	"time"
 )
@@ -16,20 +14,4 @@ func cpuTime() time.Duration {
 		return 0
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// limitCPU lets a process run for so many percent of each [quotaPeriod], until d is over.
-func limitCPU(p *os.Process, percent int, d time.Duration) error {
-	runs := quotaPeriod * time.Duration(percent) / 100
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(runs) {
-		if runs == quotaPeriod {
-			continue
-		}
-		stopped := p.Signal(syscall.SIGSTOP)
-		time.Sleep(quotaPeriod - runs)
-		if err := errors.Join(stopped, p.Signal(syscall.SIGCONT)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -20,11 +20,7 @@ import (
 
 const aboutHeld = `A process with GOMAXPROCS=1 holds and renews the locks, with a TTL of 10 s, and is watched for %v. redsync on rueidis has a
 goroutine for each lock, which extends it after each third of the TTL; their phases are random. Memory is the growth of the live heap and
-the stacks. CPU is a share of one core, summed over the nodes. In the last rows the process may run for only that part of every %v, as under
-the CPU limit of a container. How many locks it then keeps varies severalfold between runs.`
-
-// quotaPeriod is the one that Linux has for the CPU limits of containers.
-const quotaPeriod = 100 * time.Millisecond
+the stacks. CPU is a share of one core, summed over the nodes.`
 
 // holdVariable makes this program the holder. Its value is a [heldCase] in JSON.
 const holdVariable = "REDLOCK_BENCH_HOLD"
@@ -33,7 +29,6 @@ const holdVariable = "REDLOCK_BENCH_HOLD"
 type heldCase struct {
 	Nodes   []string
 	Count   int
-	Percent int // of a core
 	Redsync bool
 }
 
@@ -47,19 +42,17 @@ type heldReport struct {
 func manyHeld(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
 	one, three := n.healthy[:1], n.healthy[:3]
 	cases := []heldCase{
-		{one, 10_000, 100, false},
-		{one, 10_000, 100, true},
-		{three, 10_000, 100, false},
-		{three, 10_000, 100, true},
-		{three, 100_000, 100, false},
-		{three, 100_000, 10, false},
-		{three, 100_000, 5, false},
+		{one, 10_000, false},
+		{one, 10_000, true},
+		{three, 10_000, false},
+		{three, 10_000, true},
+		{three, 100_000, false},
 	}
 	d := 2 * lockTTL
 	if quick {
-		cases, d = []heldCase{{three, 1000, 50, false}, {three, 1000, 100, true}}, lockTTL/2
+		cases, d = []heldCase{{three, 1000, false}, {three, 1000, true}}, lockTTL/2
 	}
-	t := table{title: "Many held locks", about: fmt.Sprintf(aboutHeld, d, quotaPeriod)}
+	t := table{title: "Many held locks", about: fmt.Sprintf(aboutHeld, d)}
 	for _, c := range cases {
 		if err := watchHolder(ctx, &t, c, d); err != nil {
 			return t, err
@@ -99,18 +92,15 @@ func watchHolder(ctx context.Context, t *table, c heldCase, d time.Duration) (er
 	}
 
 	before, errBefore := readServerWork(c.Nodes)
-	errLimit := limitCPU(holder.Process, c.Percent, d)
+	time.Sleep(d)
 	after, errAfter := readServerWork(c.Nodes)
 	var report heldReport
-	if err := errors.Join(errBefore, errLimit, errAfter, input.Close(), json.NewDecoder(printed).Decode(&report)); err != nil {
+	if err := errors.Join(errBefore, errAfter, input.Close(), json.NewDecoder(printed).Decode(&report)); err != nil {
 		return err
 	}
 	title := fmt.Sprintf("%d locks on %d node%s", c.Count, len(c.Nodes), plural(len(c.Nodes)))
 	if c.Redsync {
 		title += ", redsync"
-	}
-	if c.Percent < 100 {
-		title += fmt.Sprintf(", %d %% of a core", c.Percent)
 	}
 	t.set(title, "memory for each", "%.2f kB", report.Heap/float64(c.Count)/1000)
 	t.set(title, "client's CPU", "%.1f %%", 100*report.CPU.Seconds()/d.Seconds())

@@ -96,7 +96,7 @@ func run(ctx context.Context) (err error) {
 			others.sample()
 		}
 	}
-	for _, r := range pairRows(n, *quick) {
+	for _, r := range repeatDo(pairRows(n, *quick)) {
 		if !rows.MatchString(r.key) {
 			continue
 		}
@@ -256,9 +256,9 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
 		fmt.Sprintf("Each pair makes one attempt on a new name. The subjects take turns in rounds of %s to %s, and times and ratios are medians",
 			oneNodeRound, usualRound),
-		"over these. A ratio above 1 is slower than the time in its row, and **the fastest peer in each row is bold**. Between runs, times vary",
-		"by a quarter or more, and most ratios by up to a fifth. Garbage is collected every 4 MB, as in a small program. With a larger heap, the peers' ratios at 64 goroutines are about a",
-		"tenth larger.", "",
+		"over these. A ratio in a subject's column is a multiple of the first time in its row, and **the fastest peer in each row is bold**.",
+		"Garbage is collected every 4 MB, as in a small program. With a larger heap, go-redlock gains about a tenth on the peers at 64 goroutines.", "",
+		"Only the table of Do has several runs. In the others, times vary between runs by a quarter or more, and most ratios by up to a fifth.", "",
 		fmt.Sprintf("Redis clients have a timeout of %s, and locks a TTL of %s. redigo pools keep up to %d idle connections.",
 			nodeTimeout, lockTTL, idleConns),
 		aboutRueidis, "With *fail-fast*, redsync returns as soon as a quorum has replied, as go-redlock does. All else is default.",

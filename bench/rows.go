@@ -294,20 +294,6 @@ func openedGuarded(addrs []string, guard redlock.Option) func() (locks, error) {
 	}
 }
 
-// doSubjects compare Do, on a Locker that open returns, with pairs without a guard: ours and the peers'.
-func doSubjects(goroutines int, addrs []string, open opener) []subject {
-	do := func(ctx context.Context, l locks, _ int) error {
-		return l.(*ours).locker.Do(ctx, freshName(), func(context.Context, *redlock.Lock) error { return nil })
-	}
-	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, openedOurs(addrs))}
-	for _, p := range peersOn(addrs, goroutines) {
-		if p.name != nameByHand && p.name != nameRedsync && p.name != nameFailFast { // These are no library, or never the fastest.
-			all = append(all, pairs(p.name, goroutines, p.open))
-		}
-	}
-	return all
-}
-
 // guardSubjects make pairs on the first of the nodes, without and with the failover guard.
 func guardSubjects(goroutines int, addrs []string) []subject {
 	first := addrs[:1]
@@ -442,21 +428,8 @@ func pairRows(n *nodes, quick bool) []*row {
 		rows = append(rows, r)
 		return r
 	}
-	for _, setup := range []struct {
-		key, title string
-		addrs      []string
-		open       opener
-	}{
-		{"do-guard", "1 node, failover guard", five[:1], openedGuarded(five[:1], redlock.WithFailoverGuard(lockTTL))},
-		{"do-plain", "1 node, no guard", five[:1], openedOurs(five[:1])},
-		{"do-three", "3 nodes, restart guard", five[:3], openedGuarded(five[:3], redlock.WithRestartGuard(lockTTL))},
-	} {
-		for _, g := range []int{1, 64} {
-			add(&row{
-				topic: topicDo, key: fmt.Sprintf("%s-%d", setup.key, g), title: fmt.Sprintf("%s, %d goroutine%s", setup.title, g, plural(g)),
-				subjects: doSubjects(g, setup.addrs, setup.open), round: shorter,
-			})
-		}
+	for _, r := range doRows(five, shorter) {
+		add(r)
 	}
 	for _, g := range []int{1, 64} {
 		add(&row{

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+const aboutDo = `These rows call Do with an empty function. *Pair* is TryAcquire and Release without a guard. The peers do less. None of them keeps
+a lock that a server has forgotten from getting a second holder, and only rueidislock renews its locks and cancels the work when one is lost.
+
+Each figure is the median of %d runs, with their range in brackets. The runs of a row are about a minute apart, and each has new clients.
+The first column is the time of Do as a multiple of the fastest peer's, so above 1, go-redlock is slower. The others are times in µs.`
+
+// doRuns is how often each row of Do is measured. The README quotes these rows, and a single run can be a tenth off.
+const doRuns = 5
+
+// doRows compare Do with the peers, in the setups that the README shows.
+func doRows(five []string, round time.Duration) []*row {
+	var rows []*row
+	for _, setup := range []struct {
+		key, title string
+		addrs      []string
+		open       opener
+	}{
+		{"do-guard", "1 node, failover guard", five[:1], openedGuarded(five[:1], redlock.WithFailoverGuard(lockTTL))},
+		{"do-plain", "1 node, no guard", five[:1], openedOurs(five[:1])},
+		{"do-three", "3 nodes, restart guard", five[:3], openedGuarded(five[:3], redlock.WithRestartGuard(lockTTL))},
+	} {
+		for _, g := range []int{1, 8, 64} {
+			rows = append(rows, &row{
+				topic: topicDo, key: fmt.Sprintf("%s-%d", setup.key, g), title: fmt.Sprintf("%s, %d goroutine%s", setup.title, g, plural(g)),
+				subjects: doSubjects(g, setup.addrs, setup.open), round: round,
+			})
+		}
+	}
+	return rows
+}
+
+// doSubjects compare Do, on a Locker that open returns, with pairs without a guard: ours and the peers'.
+func doSubjects(goroutines int, addrs []string, open opener) []subject {
+	do := func(ctx context.Context, l locks, _ int) error {
+		return l.(*ours).locker.Do(ctx, freshName(), func(context.Context, *redlock.Lock) error { return nil })
+	}
+	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, openedOurs(addrs))}
+	for _, p := range peersOn(addrs, goroutines) {
+		if p.name != nameByHand && p.name != nameRedsync && p.name != nameFailFast { // These are no library, or never the fastest.
+			all = append(all, pairs(p.name, goroutines, p.open))
+		}
+	}
+	return all
+}
+
+// repeatDo returns the rows, followed by the further runs of those that measure Do. These take
+// turns, so that a slow spell of the machine spoils only one run of each.
+func repeatDo(rows []*row) []*row {
+	others := func(r *row) bool { return r.topic != topicDo }
+	return slices.Concat(rows, slices.Repeat(slices.DeleteFunc(slices.Clone(rows), others), doRuns-1))
+}
+
+// runs are the outcomes of one row.
+type runs []*outcome
+
+// each returns a figure of every run.
+func (r runs) each(figure func(*outcome) float64) []float64 {
+	var figures []float64
+	for _, o := range r {
+		figures = append(figures, figure(o))
+	}
+	return figures
+}
+
+// pooled returns an outcome that has the rounds of all runs.
+func (r runs) pooled() *outcome {
+	all := &outcome{row: r[0].row}
+	for i, first := range r[0].results {
+		sum := &result{subject: first.subject}
+		for _, o := range r {
+			sum.perOp = append(sum.perOp, o.results[i].perOp...)
+			sum.ops += o.results[i].ops
+			sum.failures += o.results[i].failures
+		}
+		all.results = append(all.results, sum)
+	}
+	return all
+}
+
+func (r runs) addTo(t *table) {
+	all := r.pooled()
+	fastest := slices.Index(all.results, all.fastestPeer())
+	if fastest >= 0 {
+		ratios := r.each(func(o *outcome) float64 { return o.base().over(o.results[fastest]) })
+		t.set(all.row.title, "× the fastest peer", "%s", withRange(ratios, 2))
+	}
+	for i, res := range all.results {
+		micros := r.each(func(o *outcome) float64 { return float64(o.results[i].median()) / float64(time.Microsecond) })
+		t.set(all.row.title, res.subject, "%s%s", boldIf(i == fastest, withRange(micros, 1)), res.failed())
+	}
+}
+
+// withRange formats the median of the figures, and then the least and the greatest.
+func withRange(figures []float64, decimals int) string {
+	return fmt.Sprintf("%.*f (%.*f–%.*f)", decimals, median(figures), decimals, slices.Min(figures), decimals, slices.Max(figures))
+}
+
+// doTable has a row for all runs of each row that measures Do.
+func doTable(outcomes []*outcome) table {
+	t := table{title: "Do", about: fmt.Sprintf(aboutDo, doRuns)}
+	var rows []*row
+	byRow := map[*row]runs{}
+	for _, o := range outcomes {
+		if o.row.topic != topicDo {
+			continue
+		}
+		if byRow[o.row] == nil {
+			rows = append(rows, o.row)
+		}
+		byRow[o.row] = append(byRow[o.row], o)
+	}
+	for _, r := range rows {
+		byRow[r].addTo(&t)
+	}
+	return t
+}
