@@ -1,5 +1,5 @@
-// Package redlockgocron lets gocron v2 run each job on one of many replicas. A [Locker] takes a
-// lock for each run. An [Elector] lets one replica run all jobs. Both renew their locks.
+// Package redlockgocron lets gocron v2 run each job on one of many instances of your program.
+// A [Locker] takes a lock for each run. An [Elector] lets one instance run all jobs. Both renew their locks.
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
@@ -16,22 +16,22 @@
 // # gocron cannot stop a job whose lock is lost
 //
 // gocron asks for the lock before a run, and does not look at it again. If the lock or the
-// leadership is lost, as in a long outage of Redis, the job goes on, and another replica may start
+// leadership is lost, as in a long outage of Redis, the job goes on, and another instance may start
 // it too. This package can only log that. [redlock.Locker.DoOnce] can stop the job: it
 // cancels the job's context. Where overlapping runs do harm, call DoOnce inside the job, and give
 // the scheduler neither a Locker nor an Elector.
 //
 // # Choosing the minimum hold
 //
-// Replicas never start a job at quite the same time. So a Locker keeps the lock for the minimum
-// hold after a run began, even if the run is over. Another replica skips the run when it sees that
+// Instances never start a job at quite the same time. So a Locker keeps the lock for the minimum
+// hold after a run began, even if the run is over. Another instance skips the run when it sees that
 // lock on a quorum of nodes. After split votes or in an outage, it retries for half the minimum hold,
 // and for two seconds at most. After a longer run, the lock is kept for as long as that wait. Choose
 // a minimum hold that is
 //
-//   - longer than that wait plus the largest difference between the replicas' start times. This
+//   - longer than that wait plus the largest difference between the instances' start times. This
 //     includes their clocks, and the queue of gocron.WithLimitConcurrentJobs, where waiting for a
-//     lock occupies a slot. A replica that comes later repeats the run.
+//     lock occupies a slot. An instance that comes later repeats the run.
 //   - shorter than the job's interval. Otherwise runs are skipped, and a warning is logged. Jobs
 //     can have Lockers of their own, with gocron.WithDistributedJobLocker.
 //   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard],
@@ -40,19 +40,19 @@
 // An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
 // changes. See [NewElector].
 //
-// A gocron.DurationJob counts from the start of each process, so replicas start it at unrelated
+// A gocron.DurationJob counts from the start of each process, so instances start it at unrelated
 // times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector.
 //
 // # Skipped runs
 //
-// gocron skips a run after any error, and logs nothing. If a quorum shows another replica's lock,
+// gocron skips a run after any error, and logs nothing. If a quorum shows another instance's lock,
 // the error is [redlock.ErrTaken]. Any other error, usually [redlock.ErrNoQuorum], means that
-// perhaps no replica runs the job, and this package logs it at level Error (see [WithLogger]).
+// perhaps no instance runs the job, and this package logs it at level Error (see [WithLogger]).
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
 // repeated.
 //
 // While a guard pauses new locks, a Locker waits, so the job runs late. One that is due during the
-// failover delay can run twice, once with each master. An Elector does not wait: if no replica leads,
+// failover delay can run twice, once with each master. An Elector does not wait: if no instance leads,
 // the runs during the pause are skipped and logged.
 //
 // When a leader steps down, it keeps its lock until the minimum hold after its last run is over,
@@ -71,9 +71,9 @@
 // gocron-redis-lock takes a redsync mutex that is named after the job. Give [redlock.New] the same
 // Redis and database as its only node, and keep the keys as they are: if you have given it a key
 // prefix, pass the same one to [redlock.WithKeyPrefix], and otherwise add none. Then old
-// and new replicas exclude each other, and you can replace them one at a time.
+// and new instances exclude each other, and you can replace them one at a time.
 //
-// The old replicas have no minimum hold and ignore the guards. So until the last one is gone, a
-// replica can repeat a run that has just ended. An Elector uses another key, and does not exclude
-// replicas that lock each job.
+// The old instances have no minimum hold and ignore the guards. So until the last one is gone, an
+// instance can repeat a run that has just ended. An Elector uses another key, and does not exclude
+// instances that lock each job.
 package redlockgocron

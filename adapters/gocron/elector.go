@@ -15,15 +15,15 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// Elector is a [gocron.Elector]: the replica that holds one lock is the leader, and runs all jobs.
+// Elector is a [gocron.Elector]: the instance that holds one lock is the leader, and runs all jobs.
 // It is safe for concurrent use.
 //
-// The other replicas are followers. They wait in the lock's queue, so one of them takes over a few
+// The other instances are followers. They wait in the lock's queue, so one of them takes over a few
 // round trips after the leader has released the lock.
 //
 // After a leader has crashed, nobody leads until its lock has expired. That takes its TTL
 // ([redlock.WithTTL]), up to two seconds more, and another four under the failover guard, or more with
-// [redlock.WithFailoverDelay]. The other replicas cannot tell that from a living leader, so runs in that
+// [redlock.WithFailoverDelay]. The other instances cannot tell that from a living leader, so runs in that
 // time are skipped silently.
 type Elector struct {
 	settings settings
@@ -34,7 +34,7 @@ type Elector struct {
 	admitted chan struct{} // It tells the campaign that IsLeader has let a job run.
 
 	mu       sync.Mutex    // It guards what follows, and the closing of decided.
-	term     *redlock.Lock // It is nil unless this replica leads.
+	term     *redlock.Lock // It is nil unless this instance leads.
 	refusal  error         // It says why term is nil.
 	lastRun  time.Time     // It is when IsLeader last let a job run.
 	lastSkip time.Time     // It is when the last job was due that IsLeader left to another leader.
@@ -44,7 +44,7 @@ var _ gocron.Elector = (*Elector)(nil)
 
 // NewElector returns an Elector for gocron.WithDistributedElector, which competes for the lock on
 // name in the background until [Elector.Close]. Start the scheduler right away: a leader whose
-// scheduler is stopped keeps all replicas from running jobs.
+// scheduler is stopped keeps all instances from running jobs.
 //
 // A leader that steps down keeps the lock until minHold after the start of its last run, so that a
 // successor whose clock is behind does not repeat that run. Runs that are due meanwhile are
@@ -73,11 +73,11 @@ func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts
 	return e, nil
 }
 
-// IsLeader returns nil if this replica leads, [redlock.ErrTaken] if another does, and
+// IsLeader returns nil if this instance leads, [redlock.ErrTaken] if another does, and
 // [redlock.ErrClosed] after Close. Any other error says why no leader is known.
 //
 // It sends nothing, and waits only for the first election, so that a job that starts with the
-// scheduler is not skipped on all replicas.
+// scheduler is not skipped on all instances.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	due := time.Now()
 	select {
@@ -94,7 +94,7 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 
 // Close steps down, which can take as long as the minimum hold. Call it after the scheduler's
 // Shutdown, so that no job is still running, and before closing the redlock.Locker. While Shutdown
-// waits for a job, this replica still leads, so jobs that are due run nowhere. Close is
+// waits for a job, this instance still leads, so jobs that are due run nowhere. Close is
 // idempotent, and always returns nil.
 func (e *Elector) Close() error {
 	e.stop()
@@ -103,7 +103,7 @@ func (e *Elector) Close() error {
 }
 
 // campaign holds one election after another. Unlike leader.Run, it learns how each has ended, which
-// tells a follower from a replica that cannot reach the nodes.
+// tells a follower from an instance that cannot reach the nodes.
 func (e *Elector) campaign(ctx context.Context) {
 	defer close(e.stopped)
 	defer e.set(nil, redlock.ErrClosed)
@@ -160,17 +160,17 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 	}
 	// The keys of a lock that has ended, as after WithMaxHold, may still keep others out.
 	time.Sleep(time.Until(lastRun.Add(s.minHold)))
-	// The release of a job's lock would leave the keys for as long as other replicas retry.
+	// The release of a job's lock would leave the keys for as long as other instances retry.
 	_ = term.Release(context.WithoutCancel(ctx)) // DoWith reports the outcome.
 	compat.Discard(s.locker, e.name, term.Token(), s.minHold, compat.Rules{})
 	return nil
 }
 
-// warnOfSkippedRun logs if this replica, which has just won, may have left a job to a leader that was
+// warnOfSkippedRun logs if this instance, which has just won, may have left a job to a leader that was
 // gone. A leader that had run the job would have kept the lock for the minimum hold after it. So a shorter
 // time since the job was due means that nobody has run it, or that our clock is behind by the difference.
 func (e *Elector) warnOfSkippedRun() {
-	const schedulerJitter = 20 * time.Millisecond // between replicas whose clocks agree
+	const schedulerJitter = 20 * time.Millisecond // between instances whose clocks agree
 	e.mu.Lock()
 	skipped := e.lastSkip
 	e.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// Every replica runs this program, and one of them sends the invoices.
+// Every instance runs this program, and one of them sends the invoices.
 func Example() {
 	nodes, err := redlocktest.New(3) // A program has addresses of its own.
 	if err != nil {
@@ -55,7 +55,7 @@ func Example() {
 	// Output: invoices sent
 }
 
-// One replica leads, and runs all jobs.
+// One instance leads, and runs all jobs.
 func ExampleElector() {
 	nodes, err := redlocktest.New(3) // A program has addresses of its own.
 	if err != nil {

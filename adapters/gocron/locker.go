@@ -23,7 +23,7 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a Locker for gocron.WithDistributedLocker or gocron.WithDistributedJobLocker.
-// One replica runs the job, and the others skip it until minHold after its start. Replicas retry for
+// One instance runs the job, and the others skip it until minHold after its start. Instances retry for
 // half of minHold, and two seconds at most, so the job also stays locked for that long after its end.
 // minHold must be at least 500 ms. The package comment says how to choose it.
 //
@@ -36,7 +36,7 @@ func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*
 	return &Locker{settings: s}, nil
 }
 
-// Lock acquires the lock of a job. It returns [redlock.ErrTaken] if another replica has it, and
+// Lock acquires the lock of a job. It returns [redlock.ErrTaken] if another instance has it, and
 // otherwise the errors of [redlock.Locker.Acquire]. ctx bounds only the wait: a job that outlives
 // the shutdown of its scheduler keeps its lock.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
@@ -55,7 +55,7 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 }
 
 // warnIfDueTooSoon reports a job that its own minimum hold keeps from running. The error of such a
-// run is ErrTaken, so nothing else tells it from a run on another replica.
+// run is ErrTaken, so nothing else tells it from a run on another instance.
 func (l *Locker) warnIfDueTooSoon(ctx context.Context, job string) {
 	s := &l.settings
 	if _, again := l.recent.LoadOrStore(job, struct{}{}); again {
