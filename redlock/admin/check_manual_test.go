@@ -79,6 +79,7 @@ func TestEachAdvisedGuardCoversEachAdvisedTTLOfItsSetup(t *testing.T) {
 	ttlAndGuardOfShortWork := fmt.Sprint("a TTL and guard of ", outage.ShortTTL)
 	forAnyReplica := []advisedTimes{
 		readme(`redlock.NewWithPools\(`),
+		readme(`goredis.New\(`),
 		timesOfPage(t, "docs/command.md", "```"+restOfBlock),
 		timesOfPage(t, "docs/migrating.md", "```"+restOfBlock),
 		timesOfPage(t, "docs/operations.md", "```"+restOfBlock),
