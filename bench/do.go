@@ -54,11 +54,20 @@ func doSubjects(goroutines int, addrs []string, open opener) []subject {
 	return all
 }
 
-// repeatDo returns the rows, followed by the further runs of those that measure Do. These take
-// turns, so that a slow spell of the machine spoils only one run of each.
+// repeatDo returns all runs of the rows that measure Do, and then the other rows.
+//
+// The runs take turns, so that a slow spell of the machine spoils only one run of each row. They come
+// first, because the process is slower after the rows with hung nodes.
 func repeatDo(rows []*row) []*row {
-	others := func(r *row) bool { return r.topic != topicDo }
-	return slices.Concat(rows, slices.Repeat(slices.DeleteFunc(slices.Clone(rows), others), doRuns-1))
+	var do, others []*row
+	for _, r := range rows {
+		if r.topic == topicDo {
+			do = append(do, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+	return append(slices.Repeat(do, doRuns), others...)
 }
 
 // runs are the outcomes of one row.
