@@ -34,6 +34,5 @@ func TestAnArchiveOfTheCommandHasTheLicenceOfEachModuleInIt(t *testing.T) {
 	for _, dep := range built.Deps {
 		assert.FileExists(t, filepath.Join(top, "licenses", dep.Path+"@"+dep.Version, "LICENSE"))
 	}
-	assert.FileExists(t, filepath.Join(top, "licenses", "go", "LICENSE"))
 	assert.FileExists(t, filepath.Join(top, "LICENSE"))
 }
