@@ -193,7 +193,7 @@ func TestTheHeadlineOfASingleNodeIsAboutItsServers(t *testing.T) {
 		b.Examine(found)
 		page := tables(t, b.View("", ""))
 		assert.Equal(t, headline, page["verdict"][0][1])
-		assert.Equal(t, test.nodeLoss == admin.SurvivalUnknown, strings.Contains(page["survives"][0][1], "only a real failure"))
+		assert.Equal(t, test.nodeLoss == admin.SurvivalUnknown, strings.Contains(page["survives"][0][1], "do not show"))
 	}
 }
 
