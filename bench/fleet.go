@@ -31,7 +31,8 @@ import (
 const aboutFleet = `Each of %d clients stands for a process, and takes and releases a new name at the given interval, for %v. Ours have the
 failover guard, or the restart guard on independent nodes. redsync on go-redis, in brackets, has no guard. CPU is a share of one core,
 summed over all servers of a row including Sentinels and replicas, and the time is the median of a lock with its release. TLS is version 1.3
-with an ECDSA certificate, followed by a login. The distant row has a tenth of the clients, behind a relay that delays each reply and dial.`
+with an ECDSA certificate, followed by a login. The distant row has a tenth of the clients, behind a relay that delays each reply and dial.
+For rare locks over TLS, redsync's share is so small that the multiple varies from about 2 to 4 between runs.`
 
 const (
 	fleetGuard  = 2 * time.Second // It decides only how long the first pause is.
