@@ -13,7 +13,8 @@ const aboutDo = `These rows call Do with an empty function. *Pair* is TryAcquire
 a lock that a server has forgotten from getting a second holder, and only rueidislock renews its locks and cancels the work when one is lost.
 
 Each figure is the median of %d runs, with their range in brackets. The runs of a row are about a minute apart, and each has new clients.
-The first column is the time of Do as a multiple of the fastest peer's, so above 1, go-redlock is slower. The others are times in µs.`
+The first column is the time of Do as a multiple of the fastest peer's, so above 1, go-redlock is slower. The others are times in µs.
+The multiple compares the two round by round, so it can differ from the quotient of their median times.`
 
 // doRuns is how often each row of Do is measured. The README quotes these rows, and a single run can be a tenth off.
 const doRuns = 5
