@@ -175,6 +175,13 @@ func TestTheVerdictSaysWhetherLocksCanBeAcquired(t *testing.T) {
 	}
 }
 
+func TestTheHeadlineCountsNoNodesIfAllFail(t *testing.T) {
+	b := exporter.NewBoard()
+	b.Examine(&admin.Report{Findings: []admin.Finding{down}})
+	want := []string{"No lock can be acquired, because no node replies and accepts locks."}
+	assert.Equal(t, want, column(tables(t, b.View("", ""))["verdict"], 1))
+}
+
 func TestTheHeadlineOfASingleNodeIsAboutItsServers(t *testing.T) {
 	const up = admin.MemberUp
 	for headline, test := range map[string]struct {
