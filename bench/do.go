@@ -58,7 +58,8 @@ func doSubjects(goroutines int, addrs []string, open opener) []subject {
 // repeatDo returns all runs of the rows that measure Do, and then the other rows.
 //
 // The runs take turns, so that a slow spell of the machine spoils only one run of each row. They come
-// first, because the process is slower after the rows with hung nodes.
+// first, because the rows with hung nodes pile up thousands of goroutines. Go never frees their
+// descriptors, so each later garbage collection takes longer.
 func repeatDo(rows []*row) []*row {
 	var do, others []*row
 	for _, r := range rows {
