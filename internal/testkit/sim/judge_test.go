@@ -24,6 +24,7 @@ type judge struct {
 	given    []given
 	refusals map[refusal]time.Time // the last one
 	grants   map[refusal]time.Time // of the names to the client
+	refilled map[onNode]bool       // after a refused renewal, whether the node has set the keys again
 	lines    map[string]waiting
 	silenced map[onNode]bool        // a release has been written
 	confirms map[onNode]int         // written before the release, and not repeated after it
@@ -83,6 +84,7 @@ func newJudge(nodes int) judge {
 		refusals: make(map[refusal]time.Time),
 		grants:   make(map[refusal]time.Time),
 		lines:    make(map[string]waiting),
+		refilled: make(map[onNode]bool),
 		silenced: make(map[onNode]bool),
 		confirms: make(map[onNode]int),
 		checks:   make(map[onNode]int),
@@ -317,6 +319,30 @@ func overdueGrants(failed *redlock.QuorumError) int {
 	return count
 }
 
+// noteRefillLocked records which nodes have refused to renew a token, and whether they have set its keys since.
+func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
+	number, isNumber := reply.(int64)
+	_, hasRefused := w.refilled[at]
+	switch {
+	case script.Name == "renew" && number != 1:
+		w.refilled[at] = false
+	case script.Name == "acquire" && isNumber && hasRefused:
+		w.refilled[at] = true
+	}
+}
+
+// refilledLocked counts the nodes that have refused a renewal, but have got the keys since. A refill
+// keeps a lock without renewing it, so these refusals do not show that the lock is lost.
+func (w *world) refilledLocked(p *process, h *holder, failed *redlock.QuorumError) int {
+	count := 0
+	for node, reply := range failed.Nodes {
+		if reply.Vote == redlock.VoteRefused && w.refilled[onNode{node, p.number, h.Token()}] {
+			count++
+		}
+	}
+	return count
+}
+
 // grantedLocked reports whether a quorum has granted the names to the process since then.
 func (w *world) grantedLocked(p *process, names []string, since time.Time) bool {
 	count := 0
@@ -375,7 +401,8 @@ func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
 	case "renew", "acquire": // a number for what was renewed
 		w.counts["renewed without a quorum"]++
 		granted := failed.Granted - overdueGrants(failed)
-		if !tooLate(err) && (granted >= size || failed.Refused > w.nodes-size) {
+		refused := failed.Refused - w.refilledLocked(p, h, failed)
+		if !tooLate(err) && (granted >= size || refused > w.nodes-size) {
 			w.violatedLocked("%s: no quorum to renew %v, though it had decided: %v", p, h.Names(), err)
 		}
 		if h.firm && time.Now().Before(until) {

@@ -43,6 +43,13 @@ func TestPromises(t *testing.T) {
 	}
 }
 
+// In this history, two of three nodes refuse a renewal, but the first is refilled before the second
+// replies. Scheduling and jitter follow no seed, so only about a third of the replays get there.
+func TestARefillDuringARefusedRenewalBreaksNoPromise(t *testing.T) {
+	s := newControl(t, 20, func(uint64) *record { return playWorld(453646413, nil) })
+	s.require(t, s.run(t))
+}
+
 // The controls: what the promises assume is taken away, and TestPromises must
 // find that two hold one lock, or it would find nothing.
 func TestPromisesAreBrokenByClocksBeyondTheDriftFactor(t *testing.T) {
