@@ -322,18 +322,24 @@ func overdueGrants(failed *redlock.QuorumError) int {
 // noteRefillLocked records which nodes have refused to renew a token, and whether they have set its keys since.
 func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
 	number, isNumber := reply.(int64)
-	_, hasRefused := w.refilled[at]
-	switch {
-	case script.Name == "renew" && number != 1:
-		w.refilled[at] = false
-	case script.Name == "acquire" && isNumber && hasRefused:
-		w.refilled[at] = true
+	switch script.Name {
+	case "renew", "reshare":
+		if number != 1 {
+			w.refilled[at] = false
+		}
+	case "acquire", "share":
+		if _, hasRefused := w.refilled[at]; hasRefused {
+			w.refilled[at] = isNumber
+		}
 	}
 }
 
 // refilledLocked counts the nodes that have refused a renewal, but have got the keys since. A refill
 // keeps a lock without renewing it, so these refusals do not show that the lock is lost.
 func (w *world) refilledLocked(p *process, h *holder, failed *redlock.QuorumError) int {
+	if failed.Granted == 0 {
+		return 0 // A lock that no node has must not be refilled.
+	}
 	count := 0
 	for node, reply := range failed.Nodes {
 		if reply.Vote == redlock.VoteRefused && w.refilled[onNode{node, p.number, h.Token()}] {
@@ -401,7 +407,11 @@ func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
 	case "renew", "acquire": // a number for what was renewed
 		w.counts["renewed without a quorum"]++
 		granted := failed.Granted - overdueGrants(failed)
-		refused := failed.Refused - w.refilledLocked(p, h, failed)
+		refused := failed.Refused
+		if refused > w.nodes-size {
+			w.counts["refused by most, but not lost"]++
+			refused -= w.refilledLocked(p, h, failed)
+		}
 		if !tooLate(err) && (granted >= size || refused > w.nodes-size) {
 			w.violatedLocked("%s: no quorum to renew %v, though it had decided: %v", p, h.Names(), err)
 		}

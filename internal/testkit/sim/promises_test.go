@@ -46,8 +46,9 @@ func TestPromises(t *testing.T) {
 // In this history, two of three nodes refuse a renewal, but the first is refilled before the second
 // replies. Scheduling and jitter follow no seed, so only about a third of the replays get there.
 func TestARefillDuringARefusedRenewalBreaksNoPromise(t *testing.T) {
-	s := newControl(t, 20, func(uint64) *record { return playWorld(453646413, nil) })
+	s := newControl(t, 100, func(uint64) *record { return playWorld(453646413, nil) })
 	s.require(t, s.run(t))
+	require.Positive(t, s.counts["refused by most, but not lost"], "the seed no longer leads to this history")
 }
 
 // The controls: what the promises assume is taken away, and TestPromises must
