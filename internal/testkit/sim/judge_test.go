@@ -324,7 +324,7 @@ func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
 	number, isNumber := reply.(int64)
 	switch script.Name {
 	case "renew", "reshare":
-		if number != 1 {
+		if isNumber && number != 1 {
 			w.refilled[at] = false
 		}
 	case "acquire", "share":
@@ -336,6 +336,9 @@ func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
 
 // refilledLocked counts the nodes that have refused a renewal, but have got the keys since. A refill
 // keeps a lock without renewing it, so these refusals do not show that the lock is lost.
+//
+// Whether a refill was allowed depends on which replies the client has received, and the judge does not
+// know that. TestEveryState and TestALockThatAMajorityLostIsLost catch a refill that revives a deleted lock.
 func (w *world) refilledLocked(p *process, h *holder, failed *redlock.QuorumError) int {
 	if failed.Granted == 0 {
 		return 0 // A lock that no node has must not be refilled.
@@ -390,7 +393,7 @@ func (w *world) countedLocked(p *process, failed *redlock.QuorumError) {
 }
 
 // undecided judges the claim of a renewal, a release or a Resume of a lock that
-// h holds that too few nodes answered.
+// h holds that the replies decided nothing.
 func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
 	var failed *redlock.QuorumError
 	if !errors.As(err, &failed) {

@@ -48,7 +48,9 @@ func TestPromises(t *testing.T) {
 func TestARefillDuringARefusedRenewalBreaksNoPromise(t *testing.T) {
 	s := newControl(t, 100, func(uint64) *record { return playWorld(453646413, nil) })
 	s.require(t, s.run(t))
-	require.Positive(t, s.counts["refused by most, but not lost"], "the seed no longer leads to this history")
+	if *histories == 0 { // The flag may ask for too few replays.
+		require.Positive(t, s.counts["refused by most, but not lost"], "the seed no longer leads to this history")
+	}
 }
 
 // The controls: what the promises assume is taken away, and TestPromises must
