@@ -1,6 +1,7 @@
 package redsync_test
 
 import (
+	"errors"
 	"fmt"
 
 	redigolib "github.com/gomodule/redigo/redis"
@@ -8,6 +9,7 @@ import (
 	"github.com/redquorum/go-redlock/adapters/redsync"
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
 	"github.com/redquorum/go-redlock/adapters/redsync/redis/redigo"
+	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -62,4 +64,30 @@ func ExampleNewAddressPool() {
 		fmt.Println(err)
 	}
 	// Output: holding my-global-mutex
+}
+
+// A hook of this program's client put "app:" before each key. The adapter's own connections run no
+// hooks, so it needs that prefix to lock the same keys as the old processes.
+func ExampleNewWithOptions_keyPrefix() {
+	cluster, err := redlocktest.New(1) // A program has an address of its own.
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer cluster.Close()
+	url := "redis://" + cluster.Addrs()[0]
+
+	old := redsync.New(redsync.NewAddressPool(url)) // It stands in for a process with the hook.
+	defer func() { _ = old.Close() }()
+	if err := old.NewMutex("app:order:1").Lock(); err != nil {
+		fmt.Println(err)
+		return
+	}
+
+	rs := redsync.NewWithOptions([]redis.Pool{redsync.NewAddressPool(url)}, redlock.WithKeyPrefix("app:"))
+	defer func() { _ = rs.Close() }()
+	err = rs.NewMutex("order:1").TryLock()
+	var taken *redsync.ErrTaken
+	fmt.Println("taken:", errors.As(err, &taken))
+	// Output: taken: true
 }
