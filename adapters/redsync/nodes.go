@@ -61,7 +61,8 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 	case errors.Is(err, errors.ErrUnsupported):
 		if g := compat.GuardsOf(opts); g.Restart || g.Failover {
 			return node{}, fmt.Errorf("%w: the restart and failover guards cannot work through a pool's own connections: "+
-				"use NewAddressPool, an unwrapped client, or NewFailoverClient of adapters/goredis", redlock.ErrConfig)
+				"use NewAddressPool, an unwrapped client, or NewFailoverClient of adapters/goredis; "+
+				"these run no hooks, so if a hook adds a key prefix, pass that to redlock.WithKeyPrefix", redlock.ErrConfig)
 		}
 		if !ours {
 			n.identity = p
