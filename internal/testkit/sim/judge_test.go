@@ -116,9 +116,10 @@ type call struct {
 	at      time.Time
 	since   time.Time // like at; earlier if others of the process were waiting for the same names then
 	names   []string
-	highest uint64 // the largest fencing token that its own must exceed
-	resumes bool   // it takes over a lock that is held
-	twin    bool   // and so does another at the same time
+	maxHold time.Duration // that it asks for; 0: none
+	highest uint64        // the largest fencing token that its own must exceed
+	resumes bool          // it takes over a lock that is held
+	twin    bool          // and so does another at the same time
 }
 
 func (w *world) begin(p *process, how string, names []string) call {
@@ -293,10 +294,19 @@ func (w *world) failed(p *process, err error, c call) {
 		if !tooLate(err) && !silent && failed.Refused > 0 && failed.Failed <= w.nodes-lease.Quorum(w.nodes) {
 			w.violatedLocked("%s: no quorum, though %d nodes failed: %v", p, failed.Failed, err)
 		}
-		if w.well() {
+		if c.outlastedMaxHold(p, failed) {
+			w.counts["granted after the maximum hold"]++
+		} else if w.well() {
 			w.violatedLocked("%s: no quorum, though a majority is well: %v", p, err)
 		}
 	}
+}
+
+// outlastedMaxHold reports whether a quorum has granted the lock, but the call has used up its maximum hold.
+// That exception to promise 6 needs no slow node, because an attempt can wait for rivals to withdraw.
+func (c call) outlastedMaxHold(p *process, failed *redlock.QuorumError) bool {
+	took := time.Duration(float64(time.Since(c.at)) * p.clock.Rate)
+	return c.maxHold > 0 && took >= c.maxHold && failed.Granted >= failed.Quorum
 }
 
 // tooLate says that it was the time that ran out.

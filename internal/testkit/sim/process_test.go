@@ -138,11 +138,13 @@ func (p *process) acquire(r *rand.Rand) *holder {
 	ttl := pick(r, p.ttls())
 	h := &holder{process: p, ttl: ttl}
 	options := []redlock.LockOption{redlock.WithTTL(ttl), compat.WithRules(compat.Rules{NoRefill: r.IntN(4) == 0})}
+	var maxHold time.Duration
 	if h.renewed = r.IntN(4) == 0; h.renewed {
 		options = append(options, redlock.WithAutoRenew(true))
 		if r.IntN(2) == 0 {
 			h.bounded = true
-			options = append(options, redlock.WithMaxHold(between(r, 30*time.Millisecond, 200*time.Millisecond)))
+			maxHold = between(r, 30*time.Millisecond, 200*time.Millisecond)
+			options = append(options, redlock.WithMaxHold(maxHold))
 		}
 	}
 	if r.IntN(4) == 0 && !h.bounded {
@@ -172,6 +174,7 @@ func (p *process) acquire(r *rand.Rand) *holder {
 	}
 	ctx := p.caller(r)
 	before := p.begin(p, how, names)
+	before.maxHold = maxHold
 	k, err := attempt(ctx)
 	if ended := time.Duration(ctx.ended.Load()); err == nil && ended > 0 && time.Since(p.origin) > ended {
 		p.violated("%s: %s handed a lock to somebody who had given up", p, how)
