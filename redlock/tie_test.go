@@ -57,6 +57,22 @@ func TestATryOutlastsALowerRivalInOneAttempt(t *testing.T) {
 	})
 }
 
+func TestATieBreakCountsTowardsTheMaximumHold(t *testing.T) {
+	const rivalLasts = 100 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		_, l := tied(t, lowest, rivalLasts)
+		began := time.Now()
+		k := acquired(t, l, job, redlock.WithMaxHold(2*rivalLasts))
+		require.Equal(t, 2*rivalLasts-time.Since(began), k.Validity())
+	})
+	synctest.Test(t, func(t *testing.T) {
+		_, l := tied(t, lowest, rivalLasts)
+		_, err := l.TryAcquire(t.Context(), job, redlock.WithMaxHold(rivalLasts/2))
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "too little of the maximum hold")
+	})
+}
+
 func TestATryConcedesAtOnceToAHigherRivalOrAnotherLibrary(t *testing.T) {
 	for _, rival := range []string{highest, "!foreign"} {
 		synctest.Test(t, func(t *testing.T) {

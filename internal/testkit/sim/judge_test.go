@@ -302,11 +302,21 @@ func (w *world) failed(p *process, err error, c call) {
 	}
 }
 
-// outlastedMaxHold reports whether a quorum has granted the lock, but the call has used up its maximum hold.
+// outlastedMaxHold reports whether a quorum has granted the lock, but only after its maximum hold.
 // That exception to promise 6 needs no slow node, because an attempt can wait for rivals to withdraw.
 func (c call) outlastedMaxHold(p *process, failed *redlock.QuorumError) bool {
 	took := time.Duration(float64(time.Since(c.at)) * p.clock.Rate)
-	return c.maxHold > 0 && took >= c.maxHold && failed.Granted >= failed.Quorum
+	if c.maxHold == 0 || took < c.maxHold {
+		return false
+	}
+	// The hold counts from the last attempt, which may have begun long after the call.
+	inTime := 0
+	for _, node := range failed.Nodes {
+		if node.Vote == redlock.VoteGranted && node.Took < c.maxHold {
+			inTime++
+		}
+	}
+	return failed.Granted >= failed.Quorum && inTime < failed.Quorum
 }
 
 // tooLate says that it was the time that ran out.
