@@ -138,7 +138,7 @@ var operations = map[string]operation{
 	},
 	waiting: {
 		before: func(ctx context.Context, t *try) (err error) {
-			t.theirs, err = t.rival.TryAcquire(ctx, t.name, redlock.WithTTL(ttl))
+			t.theirs, err = t.acquireOnAllNodes(ctx, t.rival, redlock.WithTTL(ttl))
 			if err != nil {
 				return err
 			}
@@ -181,9 +181,30 @@ var operations = map[string]operation{
 // hold acquires the lock.
 func hold(opts ...redlock.LockOption) func(context.Context, *try) error {
 	return func(ctx context.Context, t *try) (err error) {
-		t.lock, err = t.locker.TryAcquire(ctx, t.name, opts...)
+		t.lock, err = t.acquireOnAllNodes(ctx, t.locker, opts...)
 		return err
 	}
+}
+
+// acquireOnAllNodes returns once every node has the lock, as the table assumes. TryAcquire returns at a
+// quorum, so a waiter could overtake it on another node, and get that node's vote before the fault begins.
+func (t *try) acquireOnAllNodes(ctx context.Context, l *redlock.Locker, opts ...redlock.LockOption) (*redlock.Lock, error) {
+	lock, err := l.TryAcquire(ctx, t.name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return lock, await("key "+t.name+" on all nodes", func() (bool, error) {
+		for _, n := range t.unit.cluster.Nodes() {
+			holder, err := redis.String(n.Do("GET", t.name))
+			if err != nil {
+				return false, fmt.Errorf("%s: %w", n, err)
+			}
+			if holder != lock.Token() {
+				return false, fmt.Errorf("%s has another token", n)
+			}
+		}
+		return true, nil
+	})
 }
 
 // finish releases what is held.
