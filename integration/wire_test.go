@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
@@ -163,10 +164,15 @@ func TestOthersFormatsExcludeUsAndAreExcluded(t *testing.T) {
 					require.True(t, other.do(n, other.extend))
 				}
 			}
-			resumed, err := l.Resume(t.Context(), []string{"job"}, other.value)
+			resumed, err := l.Resume(t.Context(), []string{"job"}, other.value, redlock.WithTTL(time.Hour))
 			require.NoError(t, err, "a lock can be handed over to us")
 			require.Positive(t, resumed.Validity())
 			for _, n := range c.Nodes() {
+				// Resume returns at a quorum, and a request that came after the release would set the key again.
+				require.Eventually(t, func() bool {
+					seconds, err := redis.Int(n.Do("TTL", "job"))
+					return err == nil && time.Duration(seconds)*time.Second > time.Hour/2
+				}, eventually, time.Millisecond)
 				require.True(t, other.do(n, other.release), "and back")
 			}
 			requireNoKeys(t, c.Nodes()...)
