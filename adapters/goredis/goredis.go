@@ -16,7 +16,8 @@
 // so under the failover guard it can lose held locks. One dial runs on meanwhile, also after Close.
 //
 // The Locker follows a client to another server within a second, and honours its ConnMaxLifetime.
-// For that it sends INFO through the client, up to twice a second while it uses locks. It shortens the
+// For that it sends INFO through the client, up to twice a second while it uses locks. The client's
+// hooks can see that command, and a tracing hook can make a trace of each. The Locker shortens the
 // read timeout of that command to a second, unless the client has turned deadlines off with a timeout of -2.
 // A server that hangs then keeps up to two of the client's connections, or one if PoolSize is below 8.
 // While those hang, following can take 30 s.
@@ -27,7 +28,8 @@
 // A user without a password logs in only with AuthEmptyPassword, of go-redis v9.24 or later.
 //
 // The Locker has its own connections. The clients' hooks, OnConnect, limits, timeouts, retries and
-// maintenance notifications do not apply to them.
+// maintenance notifications do not apply to them. So choose the database with the option DB: after a
+// SELECT in OnConnect, the client and the Locker would lock in different databases.
 //
 // A provider of credentials has as long as connecting: 15 s, or four node timeouts if that is longer.
 // A provider, a dialer or a command of the client that ignores its context is left running, and does
