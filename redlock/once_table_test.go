@@ -41,21 +41,23 @@ func recipeVariables(t *testing.T, heading string) []string {
 	return strings.Fields(strings.NewReplacer("export REDLOCK_", "", "'", "").Replace(string(block[1])))
 }
 
+// advisedVariables returns the variables that check advises for a slow failover.
+func advisedVariables(failover time.Duration) []string {
+	ttl := outage.TTLToSurvive(failover).String()
+	return []string{"FAILOVER_GUARD=" + ttl, "TTL=" + ttl, "OUTAGE_TOLERANCE=" + outage.ToleranceFor(failover).String()}
+}
+
 func jobRecipes(t *testing.T) []jobRecipe {
 	t.Helper()
-	advised := func(failover time.Duration) []string {
-		ttl := outage.TTLToSurvive(failover).String()
-		return []string{"FAILOVER_GUARD=" + ttl, "TTL=" + ttl, "OUTAGE_TOLERANCE=" + outage.ToleranceFor(failover).String()}
-	}
 	return []jobRecipe{
 		{"three independent servers", 3, recipeVariables(t, "Three independent servers")},
 		{"one Redis with a replica", 1, recipeVariables(t, "One Redis")},
 		{"one Redis without a replica", 1, []string{"FAILOVER_GUARD=10s", "TTL=10s"}},
 		{"one Redis that fails over by DNS", 1, recipeVariables(t, "A failover by DNS")},
 		{"Sentinels", 1, recipeVariables(t, "Sentinels")},
-		{"Sentinels with the default `down-after-milliseconds`", 1, advised(outage.OfSentinels(30 * time.Second))},
+		{"Sentinels with the default `down-after-milliseconds`", 1, advisedVariables(outage.OfSentinels(30 * time.Second))},
 		{"Redis Cluster", 1, recipeVariables(t, "Redis Cluster")},
-		{"Redis Cluster with the default `cluster-node-timeout`", 1, advised(outage.OfCluster(15 * time.Second))},
+		{"Redis Cluster with the default `cluster-node-timeout`", 1, advisedVariables(outage.OfCluster(15 * time.Second))},
 	}
 }
 

@@ -1,0 +1,212 @@
+//go:build linux
+
+package integration_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/proxy"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+)
+
+const oneRedisPage = "docs/one-redis.md"
+
+// These texts identify the code blocks of that page.
+const (
+	installLines   = "go install"
+	sentinelsURL   = "NODES='redis+sentinel://"
+	plainURL       = "NODES='redis://"
+	timesForDNS    = "_DELAY="
+	guardLines     = "GUARD=30s"
+	verdictLines   = "one holder at a time"
+	onSentinels    = `"redis+sentinel://`
+	onAddress      = `"redis://`
+	onRedigoPool   = "NewWithPools"
+	onGoRedis      = "goredis.New"
+	requestMethod  = "withOrderLock(ctx"
+	jobMethod      = "runJob(ctx context"
+	testOfRequests = "app.oldWithOrderLock"
+	testOfJobs     = "app.oldRunJob"
+	holderLine     = "run rehearsal"
+	probeLine      = "time redlock run"
+	monitorLine    = "monitor"
+)
+
+func TestThePageForOneRedisLeadsToProductionBehindSentinels(t *testing.T) {
+	t.Parallel()
+	f := &fleet{recipe: readRecipe(t, "Sentinels")}
+	data, sentinels := f.startSentinels()
+	master := data[0]
+	f.local = strings.NewReplacer("redis1:6379/0", master.Addr()+"/3", "mymaster/0", "mymaster/3",
+		"sentinel1,sentinel2,sentinel3", strings.Join(servers.Addrs(sentinels), ","))
+
+	u := newUser(f)
+	u.checkServers(sentinelsURL)
+	u.proveExclusion(onSentinels)
+	u.compareKeys(master)
+	u.rehearse(func() { require.NoError(t, master.Kill()) })
+
+	require.NoError(t, master.Restart())
+	require.NoError(t, servers.Await("the demotion", func() (bool, error) {
+		fields, err := master.Info()
+		return fields["role"] == "slave", err
+	}))
+}
+
+func TestThePageForOneRedisLeadsToProductionAtAnAddress(t *testing.T) {
+	t.Parallel()
+	f := &fleet{recipe: readRecipe(t, "One Redis")}
+	group, err := f.lab.Group("", 1, 0, append(f.settings(), "requirepass PASSWORD")...)
+	require.NoError(t, err)
+	address := proxy.Front(t, []string{group.Master.Addr()})[0]
+	f.local = strings.NewReplacer("redis1:6379/0", address.Addr()+"/3")
+
+	u := newUser(f)
+	u.checkServers(plainURL)
+	for _, locker := range []string{onAddress, onRedigoPool, onGoRedis} {
+		u.proveExclusion(locker)
+	}
+	u.rehearse(func() {
+		require.NoError(t, group.Master.Kill())
+		time.Sleep(5 * time.Second)
+		f.order(group.Replicas[0], "REPLICAOF NO ONE")
+		address.Retarget(group.Replicas[0].Addr())
+	})
+
+	report := u.run(u.block(timesForDNS) + "redlock check")
+	assert.NotContains(t, report, "\nexport ", "check advises other times for DNS")
+	assert.Contains(t, report, "follows a failover within 20s")
+}
+
+func TestTheTestsOfThePageForOneRedisRunEveryBlock(t *testing.T) {
+	t.Parallel()
+	var known []string
+	f := &fleet{recipe: &recipe{t: t, local: strings.NewReplacer()}}
+	for _, text := range []string{
+		installLines, sentinelsURL, plainURL, timesForDNS, guardLines, verdictLines, onSentinels, onAddress, onRedigoPool, onGoRedis,
+		requestMethod, jobMethod, testOfRequests, testOfJobs, holderLine, probeLine, monitorLine,
+	} {
+		known = append(known, f.snippet(oneRedisPage, text))
+	}
+	for _, block := range codeBlock.FindAllStringSubmatch(readUnindented(t, oneRedisPage), -1) {
+		assert.Contains(t, known, block[2])
+	}
+}
+
+// A user follows docs/one-redis.md in a module of their own.
+type user struct {
+	*fleet
+	env     []string
+	exports string // are the lines that have set variables in the user's shell so far
+}
+
+// newUser creates the module, and installs the library and the command from this checkout.
+func newUser(f *fleet) *user {
+	clone, err := filepath.Abs("..")
+	require.NoError(f.t, err)
+	modules, err := exec.CommandContext(f.t.Context(), "go", "env", "GOMODCACHE").Output()
+	require.NoError(f.t, err)
+
+	u := &user{fleet: f, exports: "unset ${!REDLOCK_@}; export REDLOCK_NODE_TIMEOUT=3s\n"} // The machine may be busy.
+	u.env = append(os.Environ(), "GOPATH="+f.t.TempDir(), "GOBIN=", "GOMODCACHE="+strings.TrimSpace(string(modules)), "clone="+clone)
+
+	install := strings.ReplaceAll(u.block(installLines), "/path/to/clone", `"$clone"`)
+	u.run("go mod init shop\n" + install)
+	u.run(`go mod edit -replace github.com/redquorum/go-redlock/adapters/goredis="$clone"/adapters/goredis`)
+	u.exports += regexp.MustCompile(`PATH=.*\n`).FindString(install)
+	return u
+}
+
+func (u *user) block(text string) string { return u.snippet(oneRedisPage, text) }
+
+func (u *user) shellFor(lines string) *exec.Cmd {
+	shell := exec.CommandContext(u.t.Context(), "bash", "-e", "-c", u.exports+lines)
+	shell.Dir = u.dir
+	shell.Env = u.env
+	return shell
+}
+
+// run returns the output of lines that must succeed.
+func (u *user) run(lines string) string {
+	out, err := u.shellFor(lines).CombinedOutput()
+	require.NoError(u.t, err, "%s\n%s", lines, out)
+	return string(out)
+}
+
+// repeat runs a block until its output has all patterns, and keeps the variables of its first line.
+func (u *user) repeat(block string, patterns ...string) {
+	require.EventuallyWithT(u.t, func(c *assert.CollectT) {
+		out, _ := u.shellFor(block).CombinedOutput()
+		for _, pattern := range patterns {
+			assert.Regexp(c, pattern, unindent(string(out)))
+		}
+	}, time.Minute+eventually, time.Second) // The minute is for the guard's first pause.
+
+	export, _, _ := strings.Cut(block, "\n")
+	u.exports += export + "\n"
+}
+
+// checkServers takes step 2. New servers need some seconds to find each other, so it repeats the first check too.
+func (u *user) checkServers(url string) {
+	u.repeat(u.block(url), `after a failover +no\n`, `\n#.*\n(export REDLOCK_(FAILOVER_GUARD|TTL|OUTAGE_TOLERANCE)=\w+\n){3}\n`)
+	u.repeat(u.block(guardLines), "0 errors, 0 warnings", regexp.QuoteMeta(u.block(verdictLines)))
+}
+
+// proveExclusion takes steps 3 to 5 with one of the page's Lockers, first beside old code that changes its keys.
+func (u *user) proveExclusion(locker string) {
+	create := u.block(locker)
+	if locker == onGoRedis { // The program imports both clients, and so has another name for this one.
+		create = strings.Replace(create, "redis.UniversalClient", "goredisv9.UniversalClient", 1)
+	}
+	template, err := os.ReadFile("testdata/rollout_test.go.txt")
+	require.NoError(u.t, err)
+	source := strings.NewReplacer(
+		"// LOCKER", create,
+		"// METHODS", u.block(requestMethod)+u.block(jobMethod),
+		"// TEST OF ORDERS", u.block(testOfRequests),
+		"// TEST OF JOBS", u.block(testOfJobs),
+	).Replace(u.local.Replace(string(template)))
+	require.NoError(u.t, os.WriteFile(filepath.Join(u.dir, "shop_test.go"), []byte(source), 0o600))
+	u.run("go mod tidy && go test -c -o shop.test")
+
+	out, err := u.shellFor("OLD_PREFIX=shop: ./shop.test").CombinedOutput()
+	require.Error(u.t, err, string(out))
+	assert.Equal(u.t, 2, strings.Count(string(out), "the old code got a lock that the new code held"), string(out))
+
+	u.run("./shop.test")
+}
+
+// compareKeys watches a failing test, as the end of the page advises.
+func (u *user) compareKeys(master *servers.Server) {
+	flags := "-h " + strings.Replace(master.Addr(), ":", " -p ", 1)
+	monitor := strings.TrimSpace(strings.Replace(u.block(monitorLine), "-h redis1 -p 6379", flags, 1))
+
+	// The test is repeated for as long as the monitor runs, because nothing shows when that has connected.
+	seen := u.run("timeout 5 " + monitor + " &\nwhile kill -0 $!; do OLD_PREFIX=shop: ./shop.test >/dev/null || sleep 0.5; done")
+	assert.Regexp(u.t, `(?i)\[3 \S+\] "set" "shop:order:\d+"`, seen)
+	assert.Regexp(u.t, `(?i)\[3 lua\] "set" "order:\d+"`, seen)
+}
+
+// rehearse takes step 7. The holder's work ends with its input, instead of after the page's four minutes.
+func (u *user) rehearse(crash func()) {
+	shell := u.shellFor("exec " + regexp.MustCompile(`sleep \d+`).ReplaceAllString(u.block(holderLine), "cat"))
+	holder := startWorker(u.t, shell)
+	holder.expect("holding")
+
+	time.Sleep(time.Second) // A person needs that long, and so the replica has the key.
+	began := time.Now()
+	crash()
+	u.run(u.block(probeLine))
+	assert.Greater(u.t, time.Since(began), 34*time.Second, "the probe has not waited for the pause")
+
+	holder.finish()
+}
