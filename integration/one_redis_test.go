@@ -82,7 +82,7 @@ func TestThePageForOneRedisLeadsToProductionAtAnAddress(t *testing.T) {
 		address.Retarget(group.Replicas[0].Addr())
 	})
 
-	report := u.run(u.block(timesForDNS) + "redlock check")
+	report := u.run(u.block(timesForDNS))
 	assert.NotContains(t, report, "\nexport ", "check advises other times for DNS")
 	assert.Contains(t, report, "follows a failover within 20s")
 }
