@@ -36,6 +36,7 @@ const (
 	jobMethod      = "runJob(ctx context"
 	testOfRequests = "app.oldWithOrderLock"
 	testOfJobs     = "app.oldRunJob"
+	testOfLetters  = "withLetters"
 	holderLine     = "run rehearsal"
 	probeLine      = "time redlock run"
 	monitorLine    = "monitor"
@@ -93,7 +94,7 @@ func TestTheTestsOfThePageForOneRedisRunEveryBlock(t *testing.T) {
 	f := &fleet{recipe: &recipe{t: t, local: strings.NewReplacer()}}
 	for _, text := range []string{
 		installLines, sentinelsURL, plainURL, timesForDNS, guardLines, verdictLines, onSentinels, onAddress, onRedigoPool, onGoRedis,
-		requestMethod, jobMethod, testOfRequests, testOfJobs, holderLine, probeLine, monitorLine,
+		requestMethod, jobMethod, testOfRequests, testOfJobs, testOfLetters, holderLine, probeLine, monitorLine,
 	} {
 		known = append(known, f.snippet(oneRedisPage, text))
 	}
@@ -174,13 +175,18 @@ func (u *user) proveExclusion(locker string) {
 		"// METHODS", u.block(requestMethod)+u.block(jobMethod),
 		"// TEST OF ORDERS", u.block(testOfRequests),
 		"// TEST OF JOBS", u.block(testOfJobs),
+		"// TEST OF LETTERS", u.block(testOfLetters),
 	).Replace(u.local.Replace(string(template)))
 	require.NoError(u.t, os.WriteFile(filepath.Join(u.dir, "shop_test.go"), []byte(source), 0o600))
 	u.run("go mod tidy && go test -c -o shop.test")
 
 	out, err := u.shellFor("OLD_PREFIX=shop: ./shop.test").CombinedOutput()
 	require.Error(u.t, err, string(out))
-	assert.Equal(u.t, 2, strings.Count(string(out), "the old code got a lock that the new code held"), string(out))
+	assert.Equal(u.t, 3, strings.Count(string(out), "the old code got a lock that the new code held"), string(out))
+
+	out, err = u.shellFor("OLD_CASE=lower ./shop.test -test.run Letters").CombinedOutput()
+	require.Error(u.t, err, string(out))
+	assert.Contains(u.t, string(out), "the old code got a lock that the new code held")
 
 	u.run("./shop.test")
 }
