@@ -93,6 +93,34 @@ func TestAHolderThatHasBecomeAWaiterLogsTheEndOfItsObstacle(t *testing.T) {
 	assert.Regexp(t, "^"+cannotVote("NOREPLICAS")+".*lock lost.*\n"+votesAgain+"$", log)
 }
 
+func TestAHolderOfAnyNameEndsTheObstaclesOfAFailover(t *testing.T) {
+	for _, reply := range []string{"READONLY", "MASTERDOWN", "CLUSTERDOWN", "LOADING"} {
+		log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+			n.Set(job, "a rival", time.Minute)
+			n.SetError(reply, "EVALSHA", "EVAL")
+			tryEachSecond(t.Context(), l, 2)
+
+			n.SetError("")
+			_, err := l.TryAcquire(t.Context(), job)
+			require.ErrorIs(t, err, redlock.ErrTaken)
+		})
+		assert.Regexp(t, "^"+cannotVote(reply)+votesAgain+"$", log)
+	}
+}
+
+func TestAReplicaThatRefusesARenewalHasNotRecovered(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		k := acquired(t, l, job)
+		n.SetError("READONLY", "SET")
+		tryEachSecond(t.Context(), l, 2)
+
+		n.Set(job, "an earlier holder", time.Minute)
+		require.ErrorIs(t, k.Renew(t.Context()), redlock.ErrLost)
+	})
+	assert.Regexp(t, cannotVote("READONLY"), log)
+	assert.NotRegexp(t, votesAgain, log)
+}
+
 func TestARenewalEndsAnObstacleThatAnAcquisitionHasMetFirst(t *testing.T) {
 	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
 		k := acquired(t, l, job)

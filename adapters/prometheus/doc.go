@@ -52,7 +52,9 @@
 // The margin counts a node while it is up, not in quarantine, and has not replied to an
 // attempt with an error of its own (READONLY, OOM and the like) in the last five minutes. It also
 // leaves out for that time a node that a guard could not verify for an attempt, as after a change of
-// the password. The node counts again as soon as it grants a lock, unless the others have decided first.
+// the password. The node counts again as soon as it grants a lock or reports a holder, unless the others
+// have decided first. A master that refuses writes, as under OOM, still reports holders. So there, only a
+// holder of the lock that it has refused counts.
 //
 // With [Collector.Track], the margin and redlock_node_errors_total also have those errors if they come
 // after the end of their attempt, whose vote then counts as pending. Without it, they can miss one

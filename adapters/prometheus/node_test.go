@@ -226,3 +226,14 @@ func TestOnlyANewHolderShowsThatAFullServerHasRecovered(t *testing.T) {
 	assert.InDelta(t, -1, marginAfter("held", redlock.NodeError{Vote: redlock.VoteRefused}), 0)
 	assert.InDelta(t, 0, marginAfter("free", redlock.NodeError{Vote: redlock.VoteRefused}), 0)
 }
+
+func TestAHolderOfAnyNameShowsThatAReplicaHasGivenWayToAMaster(t *testing.T) {
+	c, read := newCollector(t)
+	c.Observe(t.Context(), redlock.Attempted{
+		Names: []string{"exports/1"}, Votes: []redlock.NodeError{{Vote: redlock.VoteFailed, Err: errors.New("READONLY")}},
+	})
+	assert.InDelta(t, -1, read.value("redlock_quorum_margin"), 0)
+
+	c.Observe(t.Context(), redlock.Attempted{Names: []string{"exports/2"}, Votes: []redlock.NodeError{{Vote: redlock.VoteRefused}}})
+	assert.InDelta(t, 0, read.value("redlock_quorum_margin"), 0)
+}

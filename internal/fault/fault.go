@@ -54,8 +54,12 @@ type Fault struct {
 	Obstacle bool
 	// Unverified says that a guard has held the command back. Kind is then why the guard has no proof.
 	Unverified bool
-	// RefusesWrites says that the server still shows holders, so a refusal does not prove its recovery.
+	// RefusesWrites says that the server is a master that takes no writes. It still reports holders, so
+	// a holder does not prove its recovery.
 	RefusesWrites bool
+	// HidesHolders says that the server reports no holder of any name, as during a failover. So any
+	// holder that it reports proves that the fault is over.
+	HidesHolders bool
 
 	code string // tells two replies of one kind apart, such as WRONGPASS and NOPERM
 }
@@ -122,7 +126,8 @@ func ofReply(err error) Fault {
 	return Fault{
 		Kind:          kindOfReply(meaning, code),
 		Obstacle:      meaning.StopsLocks(),
-		RefusesWrites: meaning == refusal.ReadOnly || meaning == refusal.Unwritable,
+		RefusesWrites: meaning == refusal.Unwritable,
+		HidesHolders:  meaning.HidesHolders(),
 		code:          code,
 	}
 }

@@ -29,3 +29,9 @@ func (k Kind) StopsLocks() bool {
 	aboutOneLock := k == WrongType || k == CrossSlot || k.SlotIsMoving()
 	return k != None && k != Paused && !aboutOneLock
 }
+
+// HidesHolders reports whether a server that refuses in this way tells no caller who holds a lock. A
+// server that is busy runs no script, and master.lua makes the others reply with their error instead.
+func (k Kind) HidesHolders() bool {
+	return k == ReadOnly || k == MasterDown || k == ClusterDown || k == Busy
+}
