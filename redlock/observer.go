@@ -63,7 +63,11 @@ const (
 	LossExpired LossReason = "expired"      // its deadline passed
 	LossMaxHold LossReason = "maximum hold" // it was held for the maximum ([WithMaxHold])
 	LossDeleted LossReason = "deleted"      // a majority no longer has its keys
-	LossStolen  LossReason = "stolen"       // likewise, and another client has one of them
+
+	// LossStolen is like LossDeleted, but one of the keys has another token. That does not show a second
+	// holder by itself: another client may have taken the lock, but a failover or a restart can also bring
+	// back the key of an earlier holder. A client cannot tell which of two tokens is the later one.
+	LossStolen LossReason = "stolen"
 
 	// LossFoundAtRelease means that the lock seemed to be held until its release found the keys gone
 	// or taken. The event comes just before [ReleaseDone], and has the same Held and Err.

@@ -266,6 +266,24 @@ func TestACheckExplainsItsLossAlthoughARenewalHasBegun(t *testing.T) {
 	})
 }
 
+func TestAHolderIsToldThatAFailoverMayHaveBroughtBackAnEarlierKey(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		earlier := acquired(t, l, job)
+		c.Node(0).StopReplication()
+		require.NoError(t, earlier.Release(t.Context()))
+
+		err := l.Do(t.Context(), job, func(ctx context.Context, _ *redlock.Lock) error {
+			require.NoError(t, c.Node(0).FailOver())
+			<-ctx.Done()
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.ErrorContains(t, err, "an earlier holder's key has come back")
+	})
+}
+
 func TestChecksNeitherHideNorDelayRenewals(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
