@@ -77,3 +77,17 @@ func TestACauseThatNodesShareIsGivenOnceWithTheAddressesOfTheirNames(t *testing.
 	}}
 	require.EqualError(t, err, `redlock: connection refused at 192.0.2.1:1, 192.0.2.2:1 (a:1, b:1); connection refused (192.0.2.3:1); cannot acquire "job"`)
 }
+
+func TestARefusedPasswordOfAURLIsToldHowToWriteAPercentSign(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Node(0).SetError("WRONGPASS invalid username-password pair", "AUTH")
+		l, err := redlock.New([]string{"redis://:HID%41@" + c.Addrs()[0]}, redlock.WithDialer(c.Dial))
+		require.NoError(t, err)
+		defer l.Close()
+
+		_, err = l.TryAcquire(t.Context(), job)
+		require.ErrorContains(t, err, "%25")
+		require.NotContains(t, err.Error(), "HID")
+	})
+}

@@ -53,6 +53,7 @@ func TestRunCheckAndNewFromEnvGiveTheSameHint(t *testing.T) {
 		{node.Addr(), "PASSWORD_FILE=" + file, "spaces.* REDLOCK_PASSWORD_FILE are part of the password"},
 		{node.Addr(), `PASSWORD=hunter2;USER="ann"`, "quotes.* REDLOCK_USER gives the user"},
 		{"redis://:$hunter2@" + node.Addr(), "", "REDLOCK_NODES, where variables are not expanded"},
+		{"redis://:hunter2%41@" + node.Addr(), "", "REDLOCK_NODES, .* %25"},
 		{"redis://ann@" + node.Addr(), "PASSWORD=hunter2", "REDLOCK_PASSWORD is ignored.* REDLOCK_USER"},
 		{"unix:///nonexistent/$NAME", "", "REDLOCK_NODES .*nothing has expanded"},
 		{redlocktest.Start(t, 1).Addrs()[0], "PREVIOUS_PASSWORD=hunter2;PREVIOUS_NODES=" + node.Addr(), "in REDLOCK_PREVIOUS_PASSWORD are"},
@@ -61,6 +62,7 @@ func TestRunCheckAndNewFromEnvGiveTheSameHint(t *testing.T) {
 		{strict, "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"rediss+sentinel://" + strict + "/name", "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"redis+sentinel://" + node.Addr() + "/name?sentinel_password=x", "PASSWORD=hunter2", `disabled. \(check the Sentinels' login`},
+		{"redis+sentinel://" + node.Addr() + "/name?sentinel_password=hunter2+", "", "Sentinels' login.* %2B"},
 	} {
 		env := []string{slowMachine, "REDLOCK_NODES=" + test.nodes}
 		for entry := range strings.FieldsFuncSeq(test.variables, func(r rune) bool { return r == ';' }) {

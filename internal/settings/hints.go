@@ -57,7 +57,7 @@ func (r listReader) loginHint(l *List) string {
 	case r.value(PasswordFile) != "":
 		hint = "any " + literal + " in the file of " + r.labelOf(PasswordFile) + " are part of the password"
 	case l.hasPassword():
-		hint = "the password is that in " + r.labelOf(Nodes) + ", where variables are not expanded"
+		hint = "the password is that in " + r.labelOf(Nodes) + ", where variables are not expanded, and % must be written as %25"
 	}
 	if r.has(Password) && (r.value(PasswordFile) != "" || l.hasPassword()) {
 		hint += "; " + r.labelOf(Password) + " is ignored"

@@ -35,8 +35,14 @@ func addressError(s string, refusal error) error {
 // likelyCause recognises common mistakes, of which the parser sees only a consequence.
 func likelyCause(s string, refusal error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
-	userInfo := rest[:max(strings.LastIndexByte(rest, '@'), 0)]
-	public, _, _ := strings.Cut(s[strings.LastIndexByte(s, '@')+1:], "=") // A password or a parameter may have any character.
+	isSocketPath := strings.EqualFold(scheme, "unix") && strings.HasPrefix(rest, "/")
+
+	// An @ in the Sentinels' password does not end the user info.
+	front, _, _ := strings.Cut(s, passwordParameter)
+	at := strings.LastIndexByte(front, '@')
+	_, userInfo, _ := strings.Cut(front[:at+1], "://")
+	public, _, _ := strings.Cut(front[at+1:], "=") // A password or a parameter may have any character.
+
 	switch {
 	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
 		return errors.New("write a list with commas, without brackets and quotes")
@@ -54,7 +60,7 @@ func likelyCause(s string, refusal error) error {
 		return errSentinelForm
 	case strings.Contains(rest, "ssl_cert_reqs="), strings.Contains(rest, "skip_verify="), strings.HasSuffix(rest, "#insecure"):
 		return errors.New("a URL cannot configure TLS verification: remove that part, and use WithTLSConfig, or the command's --tls-ca and related flags")
-	case !strings.EqualFold(scheme, "unix") && strings.ContainsAny(userInfo, "/?#"):
+	case !isSocketPath && strings.ContainsAny(userInfo, "/?#"):
 		return errors.New("in a password, write / as %2F, ? as %3F and # as %23")
 	}
 	return refusal
