@@ -3,6 +3,7 @@
 package integration_test
 
 import (
+	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
@@ -45,6 +46,31 @@ func TestTheImageOfTheCommandVerifiesCertificatesWithoutRoot(t *testing.T) {
 	out, err = run(untrusted)
 	require.Error(t, err)
 	assert.Contains(t, out, "unknown authority")
+
+	assertLicences(t, image)
+}
+
+// assertLicences asserts that an image has our licence, and that of each module in its command.
+func assertLicences(t *testing.T, image string) {
+	t.Helper()
+	container, err := docker("create", image)
+	require.NoError(t, err, container)
+	container = strings.TrimSpace(container)
+	t.Cleanup(func() {
+		out, removeErr := docker("rm", container)
+		assert.NoError(t, removeErr, out)
+	})
+	usr := filepath.Join(t.TempDir(), "usr")
+	out, err := docker("cp", container+":/usr", usr)
+	require.NoError(t, err, out)
+
+	built, err := buildinfo.ReadFile(filepath.Join(usr, "local/bin/redlock"))
+	require.NoError(t, err)
+	require.NotEmpty(t, built.Deps)
+	for _, dep := range built.Deps {
+		assert.FileExists(t, filepath.Join(usr, "share/doc/redlock/licenses", dep.Path+"@"+dep.Version, "LICENSE"))
+	}
+	assert.FileExists(t, filepath.Join(usr, "share/doc/redlock/LICENSE"))
 }
 
 func docker(args ...string) (string, error) {
@@ -63,7 +89,7 @@ func buildCommandImage(t *testing.T, ca []byte) (image string) {
 	buildCommand, lastStage := parts[1], parts[2]
 
 	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(buildCommand, " /out/", ` "$0"/out/`, 1), dir)
+	build := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(buildCommand, " /out/", ` "$0"/out/`), dir)
 	build.Dir = ".."
 	built, err := build.CombinedOutput()
 	require.NoError(t, err, string(built))
