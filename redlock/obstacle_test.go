@@ -108,6 +108,22 @@ func TestAHolderOfAnyNameEndsTheObstaclesOfAFailover(t *testing.T) {
 	}
 }
 
+func TestAFullMasterStaysFaultyRightAfterAFailover(t *testing.T) {
+	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
+		n.Set(job, "a rival", time.Minute)
+		n.SetError("READONLY", "SET")
+		tryEachSecond(t.Context(), l, 2)
+
+		n.SetError(fullMemory, "SET")
+		for range 10 {
+			tryEachSecond(t.Context(), l, 1)
+			_, err := l.TryAcquire(t.Context(), job)
+			require.ErrorIs(t, err, redlock.ErrTaken)
+		}
+	})
+	assert.Regexp(t, "^"+cannotVote("READONLY")+cannotVote("OOM")+"$", log)
+}
+
 func TestAReplicaThatRefusesARenewalHasNotRecovered(t *testing.T) {
 	log := logOf(t, func(t *testing.T, l *redlock.Locker, n *redlocktest.Node) {
 		k := acquired(t, l, job)

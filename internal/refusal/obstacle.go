@@ -30,8 +30,8 @@ func (k Kind) StopsLocks() bool {
 	return k != None && k != Paused && !aboutOneLock
 }
 
-// HidesHolders reports whether a server that refuses in this way tells no caller who holds a lock. A
-// server that is busy runs no script, and master.lua makes the others reply with their error instead.
+// HidesHolders reports whether a server that refuses in this way tells no caller who holds a lock. Either
+// it refuses the whole script, or master.lua replies with its error in place of the holder.
 func (k Kind) HidesHolders() bool {
 	return k == ReadOnly || k == MasterDown || k == ClusterDown || k == Busy
 }
