@@ -69,8 +69,8 @@ const (
 	// back the key of an earlier holder. A client cannot tell which of two tokens is the later one.
 	LossStolen LossReason = "stolen"
 
-	// LossFoundAtRelease means that the lock seemed to be held until its release found the keys gone
-	// or taken. The event comes just before [ReleaseDone], and has the same Held and Err.
+	// LossFoundAtRelease means that the lock seemed to be held until its release found the keys gone,
+	// or with another token. The event comes just before [ReleaseDone], and has the same Held and Err.
 	LossFoundAtRelease LossReason = "found at release"
 )
 

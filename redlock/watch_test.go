@@ -284,6 +284,15 @@ func TestAHolderIsToldThatAFailoverMayHaveBroughtBackAnEarlierKey(t *testing.T) 
 	})
 }
 
+func TestAReleaseThatFindsAnotherTokenBlamesNoSecondHolder(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		k := acquired(t, newLocker(t, c), job)
+		c.Node(0).Set(job, "an earlier holder", time.Minute)
+		require.ErrorContains(t, k.Release(t.Context()), "an earlier or a later holder")
+	})
+}
+
 func TestChecksNeitherHideNorDelayRenewals(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
