@@ -70,6 +70,9 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 		{"redis+sentinel://s/m?sentinel_username=HID", "needs sentinel_password"},
 		{"redis+sentinel://s,S:26379/m", "twice"},
 		{"redis+sentinel://s,t/m,redis+sentinel://u,t/m/1", "same Sentinel group"},
+		{"redis+sentinel://s/m?sentinel_password=HID,a:1,host", "or correct node 3: the port is missing"},
+		{"redis+sentinel://s/m?sentinel_password=HID,redis://a,host", "node 3: address: the port is missing"},
+		{"unix://var/redis@1/socket", "has no host"},
 		{"redis://s:1?master_name=m", "Sentinel"},
 		{"redis-sentinel://HID@s:1/0#m", "Sentinel"},
 	} {
@@ -77,6 +80,12 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 		require.ErrorContains(t, err, test.says, test.list)
 		assert.NotContains(t, err.Error(), "HID")
 	}
+}
+
+func TestAPasswordIsNotBlamedForAnotherList(t *testing.T) {
+	t.Parallel()
+	_, err := pool.SplitAddresses("redis+sentinel://s/m?sentinel_password=HID", "host")
+	require.ErrorContains(t, err, "node 2: address: the port is missing")
 }
 
 // Splitting drops nothing but separators, and an address that it returns is not split again.

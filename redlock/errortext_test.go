@@ -89,5 +89,10 @@ func TestARefusedPasswordOfAURLIsToldHowToWriteAPercentSign(t *testing.T) {
 		_, err = l.TryAcquire(t.Context(), job)
 		require.ErrorContains(t, err, "%25")
 		require.NotContains(t, err.Error(), "HID")
+
+		withoutURL := coldLocker(t, c, redlock.WithCredentials(func(context.Context) (string, string, error) { return "", "HID", nil }))
+		_, err = withoutURL.TryAcquire(t.Context(), job)
+		require.ErrorContains(t, err, "WRONGPASS")
+		require.NotContains(t, err.Error(), "%25")
 	})
 }

@@ -35,13 +35,15 @@ func addressError(s string, refusal error) error {
 // likelyCause recognises common mistakes, of which the parser sees only a consequence.
 func likelyCause(s string, refusal error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
-	isSocketPath := strings.EqualFold(scheme, "unix") && strings.HasPrefix(rest, "/")
 
 	// An @ in the Sentinels' password does not end the user info.
 	front, _, _ := strings.Cut(s, passwordParameter)
 	at := strings.LastIndexByte(front, '@')
 	_, userInfo, _ := strings.Cut(front[:at+1], "://")
 	public, _, _ := strings.Cut(front[at+1:], "=") // A password or a parameter may have any character.
+
+	// The path of a socket may have an @ too.
+	isSocketPath := strings.EqualFold(scheme, "unix") && (strings.HasPrefix(rest, "/") || !strings.Contains(userInfo, ":"))
 
 	switch {
 	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
