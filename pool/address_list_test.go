@@ -72,6 +72,7 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 		{"redis+sentinel://s,t/m,redis+sentinel://u,t/m/1", "same Sentinel group"},
 		{"redis+sentinel://s/m?sentinel_password=HID,a:1,host", "or correct node 3: the port is missing"},
 		{"redis+sentinel://s/m?sentinel_password=HID,redis://a,host", "node 3: address: the port is missing"},
+		{"redis+sentinel://s/m?sentinel_password=HID#HID'", "%23"},
 		{"unix://var/redis@1/socket", "has no host"},
 		{"redis://s:1?master_name=m", "Sentinel"},
 		{"redis-sentinel://HID@s:1/0#m", "Sentinel"},

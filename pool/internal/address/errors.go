@@ -36,7 +36,7 @@ func addressError(s string, refusal error) error {
 func likelyCause(s string, refusal error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
 
-	// An @ in the Sentinels' password does not end the user info.
+	// An @ in the Sentinels' password does not end the user info, and a quote there is no mistake.
 	front, _, _ := strings.Cut(s, passwordParameter)
 	at := strings.LastIndexByte(front, '@')
 	_, userInfo, _ := strings.Cut(front[:at+1], "://")
@@ -48,7 +48,7 @@ func likelyCause(s string, refusal error) error {
 	switch {
 	case strings.HasPrefix(s, `["`), strings.HasPrefix(s, "['"):
 		return errors.New("write a list with commas, without brackets and quotes")
-	case strings.Trim(s, `"'“”‘’`) != s:
+	case strings.Trim(front, `"'“”‘’`) != front:
 		return errors.New("remove the quotes")
 	case strings.ContainsAny(s, "\r\n"):
 		return errors.New("contains a line break, perhaps at the end of the password")
