@@ -101,6 +101,9 @@ func TestTheTestsOfThePageForOneRedisRunEveryBlock(t *testing.T) {
 	for _, block := range codeBlock.FindAllStringSubmatch(readUnindented(t, oneRedisPage), -1) {
 		assert.Contains(t, known, block[2])
 	}
+
+	// No other test runs the README's call for one Redis.
+	assert.Equal(t, f.snippet(oneRedisPage, onAddress), f.snippet("README.md", onAddress))
 }
 
 // A user follows docs/one-redis.md in a module of their own.
