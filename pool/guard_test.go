@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -176,6 +178,47 @@ func TestTheRestartGuardHasNoHoles(t *testing.T) {
 			for _, id := range ids {
 				assert.Error(t, b.await(t, id).Err)
 			}
+		})
+	})
+}
+
+// A clock must not go backwards, and then a later quarantine never ends before an earlier one. But a
+// program can supply its own clock, and a faulty one must not move a quarantine's end.
+func TestAClockThatJumpsBackNeitherShortensNorBeginsAQuarantine(t *testing.T) {
+	const guard, jump = 10 * time.Second, 5 * time.Second
+
+	t.Run("a new server is reached during the jump", func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			bent := harness.NewBentClock()
+			time.Sleep(time.Minute)
+			f := serve(t, &fake{info: func(n int) string { return info(fmt.Sprint("server", min(n, 2)), 0) }})
+			r := f.rig(t, withRestartGuard(guard), withClock(bent))
+			require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
+
+			bent.Sleep(-jump)
+			require.NoError(t, f.conn().Close())
+			time.Sleep(time.Second)
+			require.Equal(t, "server2", r.Stat().Identity.RunID)
+			bent.Sleep(jump)
+
+			time.Sleep(quarantine(guard) - time.Second - time.Millisecond)
+			require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)
+			time.Sleep(time.Millisecond)
+			r.mustCall(t, acquire("key", "token"))
+		})
+	})
+
+	t.Run("the guard is off", func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			bent := harness.NewBentClock()
+			time.Sleep(time.Minute)
+			r := serve(t, &fake{info: func(int) string { return info("one", 0) }}).rig(t, withClock(bent))
+			r.mustCall(t, acquire("key", "token"))
+
+			bent.Sleep(-jump)
+			r.mustCall(t, acquire("key", "token"))
 		})
 	})
 }
@@ -367,6 +410,58 @@ func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A verification costs a round trip, and may need a new connection.
+func TestAGrantIsVerifiedOnlyIfItIsLateAndStillWanted(t *testing.T) {
+	t.Parallel()
+	const stall = 5 * time.Second
+	for name, test := range map[string]struct {
+		delay         time.Duration
+		unwanted      bool
+		verifications int32
+	}{
+		"late":                       {delay: stall, verifications: 1},
+		"prompt":                     {delay: connpolicy.ProofLasts / 4},
+		"late, but no longer wanted": {delay: stall, unwanted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var verifications atomic.Int32
+				f, _ := guardable(t, nil)
+				unpaused := f.handle
+				var granted atomic.Bool
+				f.handle = func(n int, conn net.Conn, args []string) string {
+					if slices.Contains(args, "token") {
+						time.Sleep(test.delay)
+						granted.Store(true)
+						return ":0\r\n"
+					}
+					if granted.Load() {
+						verifications.Add(1)
+					}
+					return unpaused(n, conn, args)
+				}
+
+				r, b := f.rig(t, withFailoverGuard, withTimeout(4*stall)), newBox()
+				id := r.send(b, acquire("key", "token"))
+				synctest.Wait()
+				b.unwanted.Store(test.unwanted)
+
+				require.NoError(t, b.await(t, id).Err)
+				require.Equal(t, test.verifications, verifications.Load())
+			})
+		})
+	}
+}
+
+// Only a sharded server cannot have the guard. Any other must be asked.
+func TestTheTrialOfTheFailoverGuardReachesAPlainServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, r := embedded(t)
+		require.Contains(t, string(r.mustCall(t, scripts.ConfirmInfo("key")).([]byte)), "master_replid:")
+	})
 }
 
 func TestARestartThatIsNoticedLateCountsFromTheServersStart(t *testing.T) {

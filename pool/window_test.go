@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -104,6 +105,55 @@ func TestANewAcquisitionIsSentHoweverSlowTheNodeHasBeen(t *testing.T) {
 		r.setRoundTrip(timeout / 10)
 		r.Start(pool.Call{Script: acquire("key", "token"), To: b, Began: r.clock.Elapsed() - timeout/50})
 		require.NoError(t, b.await(t, 0).Err)
+	})
+}
+
+// A late grant is of no use to its attempt, but a late refill still protects a held lock.
+func TestOnlyAnAcquisitionIsDroppedIfItsReplyWouldBeLate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, b := newRoute(t, timeout/2), newBox()
+		r.mustCall(t, renew())
+
+		const acquisition, refill = 1, 2
+		began := r.clock.Elapsed() - timeout*9/10
+		r.Start(pool.Call{Script: acquire("a", "token"), To: b, Node: acquisition, Began: began})
+		r.Start(pool.Call{Script: scripts.Refill([]string{"b"}, "token", ttl, scripts.Fencing{}), To: b, Node: refill, Began: began})
+
+		assert.Equal(t, pool.Never, b.await(t, acquisition).Sent)
+		assert.NotEqual(t, pool.Never, b.await(t, refill).Sent)
+		time.Sleep(timeout) // for the late reply
+	})
+}
+
+// A batchCounter counts the calls that a pool takes for its first write.
+type batchCounter struct {
+	*box
+	written atomic.Bool
+	first   atomic.Int64
+}
+
+func (c *batchCounter) Track(_ int, written bool) {
+	if written {
+		c.written.Store(true)
+	} else if !c.written.Load() {
+		c.first.Add(1)
+	}
+}
+
+// The node can then execute one half while the callers of the other half go on.
+func TestOneWriteHasHalfOfAllOpenCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, counter := newRoute(t, timeout/10), &batchCounter{box: newBox()}
+		const calls = 100
+		for id := range calls {
+			require.NoError(t, r.Enqueue(pool.Call{Script: renew(), To: counter, Node: id, Began: r.clock.Elapsed()}))
+		}
+		r.Flush()
+
+		require.NoError(t, counter.await(t, calls-1).Err)
+		assert.EqualValues(t, calls/2, counter.first.Load())
 	})
 }
 

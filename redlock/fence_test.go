@@ -245,6 +245,21 @@ func TestAConfirmationThatComesTooLateIsNoLock(t *testing.T) {
 	})
 }
 
+func TestAConfirmationThatHasSucceededIsNotBlamedForALateLock(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		setCounters(c, job, ahead, ahead+7, ahead+14)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(20 * time.Millisecond) })
+
+		// The maximum hold outlasts the first round, but not the second.
+		_, err := l.TryAcquire(t.Context(), job, redlock.WithFencing(true), redlock.WithMaxHold(30*time.Millisecond))
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+		require.Equal(t, "acquire", requireQuorumError(t, err).Op)
+		require.ErrorContains(t, err, "too little of the maximum hold was left")
+	})
+}
+
 func TestACancelledConfirmationIsUndone(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 5)

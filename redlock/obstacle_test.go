@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/compat"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -216,4 +217,39 @@ func TestACallThatOutwaitsASlowProofLogsIt(t *testing.T) {
 		require.NoError(t, err)
 	}, redlock.WithFailoverGuard(redlock.DefaultTTL))
 	assert.Regexp(t, cannotVote("could not verify")+votesAgain+"$", log)
+}
+
+// The metrics count the votes in an attempt's event, and then each late obstacle. So a vote that is in
+// both would count twice.
+func TestAnObstacleIsReportedAsLateOnlyIfTheAttemptsEventLacksIt(t *testing.T) {
+	const quick, slow, overdue = time.Millisecond, 20 * time.Millisecond, 2 * redlock.DefaultNodeTimeout
+	for name, test := range map[string]struct {
+		reply   string        // the error of the first node, or "" if it grants the lock
+		first   time.Duration // the delay of the first node
+		others  time.Duration // the delay of the other two
+		reports int32
+	}{
+		"the others have decided":     {reply: fullMemory, first: slow, others: quick, reports: 1},
+		"a late grant is no obstacle": {first: slow, others: quick},
+		"the event has the error":     {reply: fullMemory, first: quick, others: slow},
+		"the event has a timeout":     {reply: fullMemory, first: overdue, others: overdue},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 3)
+				l, _ := observed(t, c)
+				var reports atomic.Int32
+				compat.OnLateObstacle(l, func(string, error) { reports.Add(1) })
+
+				c.Node(0).SetError(test.reply, "SET")
+				c.Node(0).SetReplyDelay(test.first)
+				each(c, []int{1, 2}, func(n *redlocktest.Node) { n.SetReplyDelay(test.others) })
+				_, err := l.TryAcquire(t.Context(), job)
+				require.Equal(t, test.others == overdue, err != nil, "the attempt returned %v", err)
+
+				time.Sleep(2 * overdue)
+				assert.Equal(t, test.reports, reports.Load())
+			})
+		})
+	}
 }

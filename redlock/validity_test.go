@@ -107,6 +107,24 @@ func TestAnAttemptThatOutlastsTheMaximumHoldSaysSo(t *testing.T) {
 	})
 }
 
+// The maximum hold ends no lease, so here only the caller's own look at the clock can turn the lock down.
+func TestALockWithoutAnyValidityIsNotHandedOut(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := newLocker(t, c)
+		const roundTrip = 40 * time.Millisecond
+		c.Node(0).SetReplyDelay(roundTrip)
+
+		_, err := l.TryAcquire(t.Context(), job, redlock.WithMaxHold(roundTrip))
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+
+		time.Sleep(time.Second) // for the rollback
+		k, err := l.TryAcquire(t.Context(), job, redlock.WithMaxHold(roundTrip+time.Nanosecond))
+		require.NoError(t, err)
+		require.Equal(t, time.Nanosecond, k.Validity())
+	})
+}
+
 // starvedContext delays its caller at each wait, as a lack of CPU does.
 type starvedContext struct{ context.Context } //nolint:containedctx // It is a context.
 
