@@ -27,6 +27,7 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	if !k.config.Compat.AwaitDeletions {
 		return
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	l, r := k.locker, k.release
@@ -35,12 +36,14 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	if r == nil || r.isCompleteLocked() && !needsReply {
 		return
 	}
+
 	await := func(nodes lease.Set, limit time.Duration) {
 		r.excused |= ^nodes
 		k.mu.Unlock()
 		r.awaitRest(ctx, limit)
 		k.mu.Lock()
 	}
+
 	granted, inFlight := k.mayHaveKeysLocked()
 	var end time.Duration
 	for node := range (granted & r.votedLocked(VotePending) &^ r.excused).All {
@@ -50,6 +53,7 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 			granted &^= 1 << node
 		}
 	}
+
 	await(granted|inFlight, restTimeout) // A connection with a grant in flight is not idle, so this is enough for it.
 	await(granted, end-l.now())
 	if needsReply && ctx.Err() == nil {
