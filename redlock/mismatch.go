@@ -18,6 +18,7 @@ func (k *Lock) compareLists(holder scripts.Acquired) {
 	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
 		return
 	}
+
 	e := NodesDiffer{Names: k.names, Ours: l.set.Lists.Current.Len(), Theirs: int(mark), Owner: ownerOf(holder)}
 	l.logMismatch.Do(func() {
 		l.log.Error("a holder has another number of nodes, so a lock can have two holders; give all clients the same list",
@@ -35,6 +36,7 @@ func (k *Lock) compareGuard(holder scripts.Acquired) {
 	if guard == 0 || moving || holder.Wait == scripts.Forever || holder.Wait <= k.longestKey(guard) {
 		return
 	}
+
 	l.logShortGuard.Do(func() {
 		l.log.Error("a holder's key outlasts this client's guard, so a lock may get two holders after a restart or failover; "+
 			"give all clients of this name the same guard and failover delay, and all callers of a job the same window and wait",

@@ -66,6 +66,7 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 		redlock.WithFencing(true), redlock.WithMinHold(0), redlock.WithMaxWait(math.MaxInt64),
 		config.Exclusive("leadership"), config.CallsAgain(),
 	}, opts...)
+
 	c := candidate{locker: set, name: name, logging: make(chan struct{}, 1)}
 	err := c.compete(ctx, locker, lead, opts)
 	c.awaitLog() // If this were deferred, a logger that blocks would hold up a panic of lead.
@@ -86,6 +87,7 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 			return nil
 		}, opts...)
 		c.note(err)
+
 		switch {
 		case ctx.Err() != nil:
 			return c.result()
@@ -96,6 +98,7 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 		default:
 			pause = usualPause
 		}
+
 		if err = cmp.Or(failed, err); err != nil {
 			c.log(err)
 		}
@@ -137,6 +140,7 @@ func (c *candidate) log(err error) {
 	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && errors.Is(err, redlock.ErrNoQuorum) && now >= c.quietUntil {
 		logger, c.quietUntil = slog.Default(), now+time.Minute
 	}
+
 	select {
 	case c.logging <- struct{}{}:
 		go func() {
@@ -164,6 +168,7 @@ func permanent(err error) bool {
 	if !errors.As(err, &failed) || len(failed.Nodes) == 0 {
 		return false
 	}
+
 	usable := 0
 	for _, n := range failed.Nodes {
 		if !pool.Permanent(n.Err) {

@@ -109,6 +109,7 @@ func (c *client) execute() {
 		if !c.awaitTime(req.due) {
 			return
 		}
+
 		command := canonical(req.args[0])
 		errText, failed, ok := c.takeUp(command)
 		if !ok {
@@ -143,11 +144,13 @@ func (c *client) takeUp(command string) (errText string, failed, ok bool) {
 			n.mu.Unlock()
 			continue
 		}
+
 		n.total++
 		n.counts[command]++
 		errText, failed = n.faults.fails(command, false)
 		mute := n.faults.dropReplies
 		n.mu.Unlock()
+
 		if mute {
 			c.replies.silence()
 		}
@@ -249,6 +252,7 @@ var inScript = regexp.MustCompile(`-ERR Error compiling script \(new function\):
 func (o *outbox) Write(p []byte) (int, error) {
 	due, lost := o.client.process.node.departure()
 	data := inScript.ReplaceAll(p, []byte("-$1")) // a copy
+
 	o.mu.Lock()
 	if lost {
 		o.silent = true
@@ -257,6 +261,7 @@ func (o *outbox) Write(p []byte) (int, error) {
 		o.queue = append(o.queue, packet{data, due})
 	}
 	o.mu.Unlock()
+
 	o.nudge()
 	return len(p), nil
 }

@@ -67,6 +67,7 @@ func newCluster(n int, piped bool) (*Cluster, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("redlocktest: a cluster of %d nodes", n)
 	}
+
 	c := &Cluster{byAddr: make(map[string]*Node, n)}
 	for i := range n {
 		node := newNode()
@@ -82,6 +83,7 @@ func newCluster(n int, piped bool) (*Cluster, error) {
 			c.Close()
 			return nil, err
 		}
+
 		c.nodes = append(c.nodes, node)
 		numeric := node.addr
 		if piped {

@@ -23,6 +23,7 @@ func (n *Node) StopReplication() {
 	if n.lagging != nil {
 		return
 	}
+
 	n.lagging = replica{}
 	for _, key := range n.Keys() {
 		value, _, isString := n.Get(key)
@@ -62,6 +63,7 @@ func (n *Node) FailOver() error {
 	if n.closed {
 		return errClosed
 	}
+
 	n.stop()
 	if n.lagging != nil {
 		n.engine().FlushAll()
@@ -72,5 +74,6 @@ func (n *Node) FailOver() error {
 		}
 	}
 	n.lagging = nil
+
 	return n.start(time.Now().Add(-24 * time.Hour))
 }

@@ -95,6 +95,7 @@ func (n *Node) SetError(msg string, commands ...string) {
 	for _, c := range commands {
 		named[canonical(c)] = struct{}{}
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults.errText, n.faults.errCommands = msg, named
@@ -123,6 +124,7 @@ func (n *Node) DropConnections() {
 		clients = n.process.takeClientsLocked()
 	}
 	n.mu.Unlock()
+
 	for _, c := range clients {
 		c.kill(hangUp)
 	}

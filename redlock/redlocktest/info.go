@@ -68,6 +68,7 @@ func (p *process) info(sections []string) string {
 		{"Replication", "role:master\r\nconnected_slaves:0\r\nmaster_replid:" + p.runID + "\r\n"},
 		{"Cluster", "cluster_enabled:0\r\n"},
 	}
+
 	var parts []string
 	for _, s := range all {
 		if wanted(sections, s.name) {

@@ -122,11 +122,13 @@ func (w *wakeups) subscribed(node int, s *subscription, process string, err erro
 	if pool.Permanent(err) {
 		process = w.pollOnly
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil && s.lost && s.process == process {
 		return // The listeners know already.
 	}
+
 	s.process, s.lost = process, err != nil
 	for _, listener := range w.listeners {
 		listener(wakeup{node: node})
@@ -138,6 +140,7 @@ func (w *wakeups) subscribed(node int, s *subscription, process string, err erro
 func (w *wakeups) deliver(node int, message string) {
 	number, rest, _ := strings.Cut(message, " ")
 	permit, _ := strconv.Atoi(rest) // The listener checks the range.
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if listener := w.listeners[strings.TrimRight(number, scripts.ReaderSuffix+scripts.PermitSuffix)]; listener != nil {

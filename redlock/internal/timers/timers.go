@@ -98,6 +98,7 @@ func (q *Queue[T]) work() {
 		return
 	}
 	q.working = true
+
 	now := q.Clock.Elapsed()
 	for done := 1; len(q.entries) > 0 && q.entries[0].due <= now; done++ {
 		t := heap.Pop(&q.entries).(*Timer[T])
@@ -108,6 +109,7 @@ func (q *Queue[T]) work() {
 		now = q.Clock.Elapsed()
 		q.mu.Lock()
 	}
+
 	q.working, q.wakeAt = false, 0
 	q.armLocked(now)
 }
