@@ -21,6 +21,7 @@ func (p *Pool) stayLoggedIn(in *dial.Login) (stop func()) {
 	if in == nil {
 		return func() {}
 	}
+
 	ctx, cancel := context.WithCancel(p.ctx)
 	p.wg.Go(func() {
 		for pause := minPause; sleep(ctx, pause); {
@@ -29,6 +30,7 @@ func (p *Pool) stayLoggedIn(in *dial.Login) (stop func()) {
 				pause = maxPause
 				continue
 			}
+
 			done := make(chan error, 1)
 			p.Start(Call{
 				Script: scripts.Command("AUTH", next.Args()...), Began: p.config.Clock.Elapsed(), Once: true,
