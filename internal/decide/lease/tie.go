@@ -80,8 +80,10 @@ type Tie struct {
 // Follow says that t is the outcome of asking again after the last tie.
 func (t *Tie) Follow(last Tie) {
 	t.round = last.round + 1
+
 	// Beside a node that has become slow, every round would be stale, and nobody would concede.
 	t.Stale = t.Stale && !last.Stale
+
 	// A newcomer shows that the node was free meanwhile. A longer delay would only keep the lock idle.
 	isNew := func(r Rival) bool { return nodesWith(last.Rivals, r.ID) == 0 }
 	if !slices.ContainsFunc(t.Rivals, isNew) {
@@ -97,6 +99,7 @@ func (t *Tie) Hopeful() bool {
 	ours := t.Granted | t.Pending&t.Prompt
 	lower := t.Prompt & nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Lower })
 	higher := t.Prompt & nodesOf(t.Rivals, func(r Rival) bool { return r.Rank == Higher })
+
 	switch {
 	case ours == 0: // Nobody can have conceded to this attempt.
 		return false
