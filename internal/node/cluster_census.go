@@ -24,12 +24,14 @@ type memberReply struct {
 // admit judges the server of a new connection to an endpoint, after a census if there is a doubt.
 func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) error {
 	n.census(ctx, func(now time.Duration) bool { return n.view.Doubts(endpoint, s, now) }, &memberReply{endpoint: endpoint, server: s})
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now, before := n.clock.Elapsed(), n.view.Map()
 	if err := n.view.Admit(endpoint, s, now); err != nil {
 		return err
 	}
+
 	if len(before.Ranges) == 0 {
 		n.assignLocked()
 	}
@@ -45,11 +47,13 @@ func (n *direct) confirm(m *member, now time.Duration) {
 	if !n.isActive() {
 		return
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m.shownAt != 0 && now < m.shownAt+showEvery || n.masters == nil || m.Stat().State <= pool.Connecting {
 		return
 	}
+
 	shown := func(_ int, r pool.Result) {
 		if n.hasLeft(m, r) {
 			m.Abandon()
@@ -63,6 +67,7 @@ func (n *direct) confirm(m *member, now time.Duration) {
 // hasLeft takes the result of confirm.
 func (n *direct) hasLeft(m *member, r pool.Result) bool {
 	s, err := poolhooks.ReadMap(r.Reply, r.Err, m.Host())
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -86,12 +91,14 @@ func (n *direct) census(ctx context.Context, needed func(now time.Duration) bool
 	if !wanted {
 		return
 	}
+
 	select {
 	case n.counting <- struct{}{}:
 		defer func() { <-n.counting }()
 	case <-ctx.Done():
 		return
 	}
+
 	n.mu.Lock()
 	var census *topology.Census
 	if now := n.clock.Elapsed(); needed(now) {
@@ -107,6 +114,7 @@ func (n *direct) census(ctx context.Context, needed func(now time.Duration) bool
 func (n *direct) collect(ctx context.Context, census *topology.Census, first *memberReply) {
 	asking, cancel := context.WithTimeout(ctx, 3*n.patience+time.Duration(n.connectTook.Load()))
 	defer cancel()
+
 	answers, pending := make(chan memberReply, len(census.Witnesses)+1), 0
 	var prompt, overdue <-chan time.Time
 	witnesses := census.Witnesses
@@ -116,6 +124,7 @@ func (n *direct) collect(ctx context.Context, census *topology.Census, first *me
 		answers <- *first
 		pending++
 	}
+
 	for _, endpoint := range witnesses {
 		if !n.work.Enter() {
 			return
@@ -127,6 +136,7 @@ func (n *direct) collect(ctx context.Context, census *topology.Census, first *me
 			answers <- memberReply{endpoint, s, err}
 		}()
 	}
+
 	var progress topology.Progress
 	for concluded := false; !concluded && progress != topology.Complete; {
 		var answer *memberReply
@@ -142,6 +152,7 @@ func (n *direct) collect(ctx context.Context, census *topology.Census, first *me
 		case <-asking.Done():
 			progress = topology.Complete
 		}
+
 		if ctx.Err() != nil {
 			return // The witnesses have not had their time.
 		}
@@ -156,6 +167,7 @@ func (n *direct) conclude(census *topology.Census, answer *memberReply, progress
 	if answer != nil && answer.err == nil {
 		census.Add(answer.endpoint, answer.server)
 	}
+
 	if progress == 0 || !census.Conclude(progress, n.troubledLocked) {
 		return false
 	}
@@ -170,6 +182,7 @@ func (n *direct) examine(ctx context.Context, endpoint string) (topology.Server,
 		return topology.Server{}, err
 	}
 	defer func() { _ = p.Close() }() // It returns no error.
+
 	conn, err := p.Connect(ctx)
 	if err != nil {
 		return topology.Server{}, err

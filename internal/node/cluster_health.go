@@ -34,6 +34,7 @@ func (h *health) note(p *pool.Pool, change pool.Change) {
 	if h.report == nil {
 		return
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if change.Kind != pool.Quarantined {
@@ -46,6 +47,7 @@ func (h *health) note(p *pool.Pool, change pool.Change) {
 		}
 		h.last = change.Kind
 	}
+
 	// One goroutine at a time reports, in order, and without the mutex.
 	if h.pending = append(h.pending, change); h.reporting {
 		return

@@ -22,6 +22,7 @@ func (c *ClusterRegistry) register(n *direct, m slots.Map) error {
 			ids[member.ID] = info.IsID(member.ID)
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for other, registered := range c.nodes {
@@ -31,6 +32,7 @@ func (c *ClusterRegistry) register(n *direct, m slots.Map) error {
 			}
 		}
 	}
+
 	if c.nodes == nil {
 		c.nodes = make(map[*direct]map[string]bool)
 	}

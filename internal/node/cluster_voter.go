@@ -39,6 +39,7 @@ func (n *direct) connectVoter(ctx context.Context, endpoint string) (query func(
 		<-ctx.Done()
 		_ = server.Close() // It returns no error.
 	})
+
 	conn, err := server.Connect(ctx)
 	return func() (rosterReply, error) {
 		text, err := redis.String(redis.DoWithTimeout(conn, 0, "CLUSTER", "NODES"))

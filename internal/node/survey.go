@@ -25,6 +25,7 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 	default:
 		c.Open = func(string) (*pool.Pool, error) { return nil, survey.ErrNotAsked }
 	}
+
 	if clustered {
 		others := slices.DeleteFunc(n.Servers(), func(p *pool.Pool) bool { return p == via })
 		sources := slices.Insert(others, 0, via)
@@ -45,6 +46,7 @@ func (n *direct) spareSources(masters []*pool.Pool) (spares []*pool.Pool) {
 	for _, p := range masters {
 		taken[p.Host()] = true
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for range survey.MaxSources - len(masters) {

@@ -81,10 +81,12 @@ func (w *witness[A]) serve() {
 		if w.prepare != nil {
 			w.prepare()
 		}
+
 		a, err := w.question()
 		if w.line = a.on; err == nil {
 			w.took.Store(int64(min(a.took, connpolicy.SlowLimit/4))) // A witness that was frozen is not slow for good.
 		}
+
 		for _, tell := range askers {
 			tell(a.said, err)
 		}
@@ -106,20 +108,24 @@ func (w *witness[A]) question() (a answer[A], err error) {
 	limit := max(connpolicy.SlowLimit, 2*connpolicy.ConnectTimeouts*w.timeout)
 	ctx, cancel := context.WithTimeout(w.ctx, limit)
 	defer cancel()
+
 	attempts := hedge.New(ctx, func(unused answer[A]) { unused.on.hangUp() })
 	defer attempts.Close()
+
 	if open := w.line; open != nil {
 		attempts.Start(func(ctx context.Context) (answer[A], error) { return w.askOn(ctx, open) })
 		if a, err = attempts.Await(max(w.timeout/2, 2*time.Duration(w.took.Load()))); err == nil {
 			return a, nil
 		}
 	}
+
 	for {
 		attempts.Start(w.askOnNewLine)
 		a, err = attempts.Await(max(connpolicy.ConnectTimeouts*w.timeout, limit/maxLines))
 		if err != nil && !errors.Is(err, hedge.ErrPending) && attempts.Running() {
 			a, err = attempts.Await(retryPause)
 		}
+
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return a, pool.ErrTimeout

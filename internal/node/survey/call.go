@@ -40,9 +40,11 @@ func (c Call) OfReplicated(ctx context.Context, master *pool.Pool, shown info.Fi
 	if len(replicas) == 0 {
 		return r
 	}
+
 	e := Entry{Endpoint: master.Host(), Carries: true}
 	e.Err = c.converse(ctx, master, e.describer(c.Clock))
 	r.Entries = append(r.Entries, e)
+
 	c.addReplicas(ctx, &r, master.Host(), replicas)
 	for i := range r.Entries[1:] {
 		// The master shows the address from which a replica has connected. Here it may be anybody's.
@@ -94,6 +96,7 @@ func (c Call) visit(ctx context.Context, e *Entry, addresses []string, talk func
 		}
 		first = cmp.Or(first, err)
 	}
+
 	e.Endpoint = addresses[0]
 	e.fail(first)
 }
@@ -111,6 +114,7 @@ func (c Call) converse(ctx context.Context, p *pool.Pool, talk func(redis.Conn) 
 	if err != nil {
 		return err
 	}
+
 	timer := time.AfterFunc(2*c.Timeout, hangUp) // The connections of a tunnel may have no deadlines.
 	if err = talk(conn); !timer.Stop() && err != nil {
 		return pool.ErrTimeout
@@ -126,6 +130,7 @@ func (e *Entry) describer(ours clock.Clock) func(redis.Conn) error {
 			return err
 		}
 		e.Info = info.Parse(text)
+
 		r := pool.Reply{Sent: ours.Elapsed()}
 		r.Value, r.Err = conn.Do("TIME")
 		r.Received = ours.Elapsed()

@@ -32,16 +32,19 @@ func (c Call) OfCluster(ctx context.Context, sources []*pool.Pool, keyPrefix str
 			break
 		}
 	}
+
 	for i := range members {
 		if members[i].OwnsSlots {
 			r.SlotOwners++
 		}
 	}
+
 	// The shards that carry locks come first, so that the limit omits others.
 	last := map[bool]int{false: 1}
 	slices.SortFunc(members, func(a, b Entry) int {
 		return cmp.Or(last[a.Carries]-last[b.Carries], strings.Compare(a.Shard, b.Shard), cmp.Compare(a.Role, b.Role), strings.Compare(a.Endpoint, b.Endpoint))
 	})
+
 	r.Witnesses, r.Entries = len(members), r.limit(members)
 	askEach(r.Entries, func(e *Entry) { c.visitMember(ctx, e, keyPrefix) })
 	return r
@@ -62,12 +65,14 @@ func (c Call) listMembers(ctx context.Context, p *pool.Pool, keyPrefix string) (
 		defer func() { _ = member.Close() }() // It returns no error.
 		p = member
 	}
+
 	err := c.converse(ctx, p, func(conn redis.Conn) error {
 		reply, err := conn.Do("CLUSTER", "SLOTS")
 		s, err := poolhooks.ReadMap(reply, err, p.Host())
 		if err != nil {
 			return err
 		}
+
 		text, err := redis.String(conn.Do("CLUSTER", "NODES"))
 		listed := slots.ParseRoster(text, p.Host()).Entries
 		if members = mergeMembers(s.Map, listed, keyPrefix); len(listed) == 0 {
@@ -91,6 +96,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 		}
 		index[id], members = i, append(members, e)
 	}
+
 	carrying := make(map[string]bool)
 	for _, r := range m.Ranges {
 		shard := identityOf(r.Members[0])
@@ -107,6 +113,7 @@ func mergeMembers(m slots.Map, listed []slots.Entry, keyPrefix string) (members 
 		}
 		members[index[shard]].OwnsSlots = true
 	}
+
 	for i := range members {
 		members[i].Carries = carrying[members[i].Shard]
 	}
@@ -133,6 +140,7 @@ func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 		if err := e.describer(c.Clock)(conn); err != nil {
 			return err
 		}
+
 		s, err := poolhooks.AskCluster(conn.Do, e.Endpoint)
 		switch {
 		case err != nil, s.HidesMap:
@@ -140,6 +148,7 @@ func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 		case !s.Clustered, s.NodeID != "" && info.IsID(e.ID) && s.NodeID != e.ID:
 			return errWrongServer
 		}
+
 		var ids []string
 		for _, r := range s.Map.Ranges {
 			if getsLocks(r, keyPrefix) {
@@ -149,6 +158,7 @@ func (c Call) memberHearing(e *Entry, keyPrefix string) func(redis.Conn) error {
 		slices.Sort(ids)
 		slices.Sort(e.Names)
 		e.Vote, e.Names = fmt.Sprint(slices.Compact(ids)), slices.Compact(e.Names)
+
 		if e.Role == AsMaster {
 			// A proxy that hangs up at these commands keeps its vote, and CONFIG is often denied.
 			_, err = conn.Do("ASKING")

@@ -53,6 +53,7 @@ func (s *sentinelView) suspects(e *Entry) bool {
 	if e.Role == AsMaster {
 		return s.missesMaster
 	}
+
 	known := s.replicas
 	if e.Role == AsSentinel {
 		known = s.peers
@@ -84,21 +85,26 @@ func (c Call) OfGroup(ctx context.Context, masterName string, listed []string, o
 	s.addListed(ctx, &r, listed)
 	s.addAnnounced(ctx, &r)
 	s.noteVotes(&r)
+
 	leading, _ := r.Leading()
 	if leading == nil {
 		return r
 	}
+
 	witness, said := leading.Endpoint, s.said[leading.Endpoint]
 	suspectors := s.noteOutlooks(&r, leading.Vote)
+
 	master := Entry{Carries: true, Flagged: said.flagsMaster}
 	master.SuspectedBy = suspectors(&master)
 	c.visit(ctx, &master, topology.Addresses(witness, said.Master.Endpoint), master.describer(c.Clock))
 	r.Entries = append(r.Entries, master)
+
 	if said.hidden != nil {
 		r.Hidden = said.hidden
 		c.addReplicas(ctx, &r, master.Endpoint, parseReplicas(master.Info))
 		return r
 	}
+
 	replicas := make([]Entry, len(said.replicas))
 	for i := range replicas {
 		replicas[i] = said.replicas[i].Entry
@@ -120,6 +126,7 @@ func (s *sentinelCall) noteOutlooks(r *Roster, vote string) (suspectors func(*En
 			e.Outlook, supporters = said.outlook(), append(supporters, e.Endpoint)
 		}
 	}
+
 	suspectors = func(e *Entry) (endpoints []string) {
 		for _, endpoint := range supporters {
 			if said := s.said[endpoint]; said.suspects(e) {
@@ -128,6 +135,7 @@ func (s *sentinelCall) noteOutlooks(r *Roster, vote string) (suspectors func(*En
 		}
 		return endpoints
 	}
+
 	for i := range r.Entries {
 		r.Entries[i].SuspectedBy = suspectors(&r.Entries[i])
 	}
@@ -139,10 +147,12 @@ func (c Call) addUnannounced(ctx context.Context, r *Roster, master *Entry, said
 	if r.Unlocated = max(0, said.replicaCount-len(said.replicas)); r.Unlocated == 0 {
 		return
 	}
+
 	var asked Roster
 	c.addReplicas(ctx, &asked, master.Endpoint, slices.DeleteFunc(parseReplicas(master.Info), func(e Entry) bool {
 		return slices.ContainsFunc(said.replicas, func(in instance) bool { return in.Endpoint == e.Endpoint })
 	}))
+
 	// The master also shows replicas that are new to the Sentinels, and listed ones under another name.
 	// So those that confirm the setting come first, and those that do not tell fill the remaining places.
 	for _, announced := range []string{"0", ""} {
@@ -161,8 +171,10 @@ func (s *sentinelCall) addListed(ctx context.Context, r *Roster, endpoints []str
 	for i, endpoint := range endpoints {
 		listed[i] = Entry{Endpoint: endpoint, Role: AsSentinel}
 	}
+
 	listed = r.limit(listed)
 	askEach(listed, func(e *Entry) { s.visit(ctx, e, []string{e.Endpoint}, s.hearing(e, false)) })
+
 	for i := range listed {
 		s.addOnce(r, &listed[i])
 	}
@@ -190,9 +202,11 @@ func (s *sentinelCall) addAnnounced(ctx context.Context, r *Roster) {
 			}
 		}
 	}
+
 	if answered >= r.Witnesses {
 		return // These peers are listed Sentinels that hide their ids.
 	}
+
 	slices.SortFunc(peers, func(a, b Entry) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
 	askEach(peers, func(e *Entry) { s.visit(ctx, e, addresses[e.Endpoint], s.hearing(e, true)) })
 	for i := range peers {
@@ -200,12 +214,14 @@ func (s *sentinelCall) addAnnounced(ctx context.Context, r *Roster) {
 			s.addOnce(r, &peers[i])
 		}
 	}
+
 	// A dead Sentinel cannot show that it is listed under another name, so the size of the group decides.
 	for i := range peers {
 		if peers[i].Err != nil && len(r.Entries) < r.Witnesses {
 			r.Entries = append(r.Entries, peers[i])
 		}
 	}
+
 	r.Witnesses = max(r.Witnesses, len(r.Entries))
 	r.Omitted = r.Witnesses - len(r.Entries)
 }
@@ -216,6 +232,7 @@ func (s *sentinelCall) addOnce(r *Roster, e *Entry) {
 	if slices.ContainsFunc(r.Entries, func(other Entry) bool { return identity(&other) == identity(e) }) {
 		return
 	}
+
 	said := s.said[e.Endpoint]
 	r.Entries = append(r.Entries, *e)
 	r.Witnesses, r.Quorum = max(r.Witnesses, 1+said.Others), max(r.Quorum, said.Quorum)
@@ -247,6 +264,7 @@ func (s *sentinelCall) hearing(e *Entry, announced bool) func(redis.Conn) error 
 		case announced && said.ID != "" && said.ID != e.ID:
 			return errWrongServer
 		}
+
 		e.ID, e.DownAfter = cmp.Or(said.ID, e.ID), said.downAfter
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -261,10 +279,12 @@ func hear(conn redis.Conn, name string) (said sentinelView, err error) {
 	if err != nil {
 		return said, err
 	}
+
 	in.HidesPeers = true // A report has no flags, so those are read below.
 	if said.Report, err = in.Report(conn, name); err != nil {
 		return said, err
 	}
+
 	master, err := redis.StringMap(conn.Do("SENTINEL", "MASTER", name))
 	if err != nil {
 		return said, err
@@ -272,10 +292,12 @@ func hear(conn redis.Conn, name string) (said sentinelView, err error) {
 	said.flagsMaster, said.missesMaster = hasFlag(master["flags"], "s_down"), unresponsive(master)
 	said.downAfter = parseMilliseconds(master["down-after-milliseconds"])
 	said.replicaCount, _ = strconv.Atoi(master["num-slaves"]) // Without the count, the list stands alone.
+
 	peers, err := redis.Values(conn.Do("SENTINEL", "SENTINELS", name))
 	if err != nil && !refusal.IsReply(err) {
 		return said, err
 	}
+
 	replicas, err := redis.Values(conn.Do("SENTINEL", "REPLICAS", name))
 	if refusal.IsReply(err) {
 		said.hidden, err = fmt.Errorf("SENTINEL REPLICAS: %w", sentinels.Explained(err)), nil
@@ -283,6 +305,7 @@ func hear(conn redis.Conn, name string) (said sentinelView, err error) {
 	if err != nil {
 		return said, err
 	}
+
 	said.peers, said.replicas = parseInstances(peers), parseInstances(replicas)
 	said.tilted = showsTilt(conn)
 	return said, nil
