@@ -44,12 +44,14 @@ func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 			return err
 		}
 	}
+
 	o.cluster = o.cluster && !o.sharded || s.Clustered // Only a slot map shows a cluster behind a proxy.
 	s.Clustered, o.nodeID = o.cluster, s.NodeID
 	o.conn.AdmitSlotMaps(o.cluster)
 	if err := o.admit(ctx, s); err != nil {
 		return err
 	}
+
 	var now membership
 	if o.cluster {
 		now.slots = &s.Map
@@ -73,6 +75,7 @@ func (o *opening) expectNode(ctx context.Context, id string) error {
 	if err == nil && shown != "" && shown != id {
 		err = errOtherMember
 	}
+
 	if err != nil {
 		o.cut()
 	}

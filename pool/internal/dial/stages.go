@@ -54,6 +54,7 @@ func (d *Dialer) TimeoutCause() error {
 	case endpoint == nil:
 		return failure.ErrConnectTimeout
 	}
+
 	for s := range stages {
 		if d.progress.inStage[s].Load() > 0 {
 			return d.withEndpoint(*endpoint, stageTimeouts[s])
@@ -71,6 +72,7 @@ func (d *Dialer) dialTraced(ctx context.Context, dial dialFunc, endpoint string)
 			d.progress.inStage[to].Add(1)
 		}
 	}
+
 	now.Store(uint32(dialling))
 	d.progress.inStage[dialling].Add(1)
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -81,11 +83,13 @@ func (d *Dialer) dialTraced(ctx context.Context, dial dialFunc, endpoint string)
 			}
 		},
 	})
+
 	conn, err := foreign.Call(ctx, &d.dialFunc,
 		func() (net.Conn, error) { return dial(traced, d.config.Address.Network, endpoint) },
 		func(late net.Conn) { _ = late.Close() })
 	last := stage(now.Swap(uint32(stages)))
 	d.progress.inStage[last].Add(-1)
+
 	switch {
 	case err == nil && conn == nil:
 		return nil, errNoConnection

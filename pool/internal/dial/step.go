@@ -62,10 +62,12 @@ func (o *opening) echo() error {
 		}
 		return err
 	}
+
 	if err := o.conn.FlushOrExplain(cmp.Or(send(), send())); err != nil {
 		return err
 	}
 	first, second := receive(), receive()
+
 	aboutSettings := refusal.Of(first) == refusal.Misconfigured // A proxy refuses the dialer's AUTH in this way.
 	if refusal.IsReply(first) && refusal.IsReply(second) && !aboutSettings {
 		return nil

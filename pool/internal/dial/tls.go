@@ -53,6 +53,7 @@ func (d *Dialer) tlsConfig(conn net.Conn, at arrival) *tls.Config {
 	}
 	host, _, _ := net.SplitHostPort(server)
 	config.ServerName = cmp.Or(config.ServerName, at.name, host)
+
 	if cache := d.sessions.cache(); cache != nil {
 		config.ClientSessionCache = cache
 	}

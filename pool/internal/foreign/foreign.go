@@ -40,18 +40,21 @@ func Call[T any](ctx context.Context, fn *Func, f func() (T, error), discard fun
 	if abandoned.Load() >= maxAbandoned {
 		return none, refusal.Transient(fmt.Errorf("%v hangs: %d earlier calls have not returned", fn.Purpose, maxAbandoned))
 	}
+
 	type result struct {
 		value T
 		err   error
 	}
 	// The channel has no buffer, so either the caller takes the result or the goroutine discards it.
 	results, gaveUp := make(chan result), make(chan struct{})
+
 	go func() {
 		r := result{err: errors.New(fn.Purpose + " ended its goroutine")}
 		defer func() {
 			if cause := recover(); cause != nil {
 				r.err = fmt.Errorf("%v panicked: %v", fn.Purpose, cause)
 			}
+
 			select {
 			case results <- r:
 			case <-gaveUp:
@@ -64,6 +67,7 @@ func Call[T any](ctx context.Context, fn *Func, f func() (T, error), discard fun
 		}()
 		r.value, r.err = f()
 	}()
+
 	select {
 	case r := <-results:
 		return r.value, r.err
@@ -74,6 +78,7 @@ func Call[T any](ctx context.Context, fn *Func, f func() (T, error), discard fun
 		return r.value, r.err
 	case <-time.After(grace):
 	}
+
 	abandoned.Add(1)
 	close(gaveUp)
 	return none, refusal.Transient(fmt.Errorf("%w (%v did not end with its context)", failure.ErrConnectTimeout, fn.Purpose))

@@ -54,6 +54,7 @@ func (f *framing) check(p []byte) error {
 			}
 			continue
 		}
+
 		end := bytes.IndexByte(p, '\n')
 		if end < 0 {
 			end = len(p) - 1
@@ -67,6 +68,7 @@ func (f *framing) check(p []byte) error {
 		if last != '\n' {
 			return nil
 		}
+
 		if err := f.header(f.line); err != nil {
 			return err
 		}
@@ -80,11 +82,13 @@ func (f *framing) header(line []byte) error {
 		f.element() // a simple element, or garbage that redigo refuses
 		return nil
 	}
+
 	line = bytes.TrimRight(line, "\r\n")
 	mostBytes, mostElements := maxBulk, maxArray
 	if f.cluster {
 		mostBytes, mostElements = maxClusterBulk, maxClusterArray
 	}
+
 	n, err := strconv.Atoi(string(line[1:]))
 	switch {
 	case err != nil:
@@ -119,6 +123,7 @@ func (f *framing) element() {
 		}
 		f.depth--
 	}
+
 	f.elements, f.bytes = 0, 0
 	f.replies++
 }
