@@ -58,6 +58,7 @@ func (p *Policy) startComparison(a *Action, cause causes, t takeover, holdUntil 
 	if c.phase == draining {
 		return
 	}
+
 	if p.dials++; newEvidence {
 		c.first = p.dials
 	}
@@ -126,10 +127,12 @@ func (p *Policy) refused(a *Action, call Call, kind refusal.Kind, v View) {
 		p.scriptsLost(a, v)
 		return
 	}
+
 	r, curable := p.remedyFor(call, kind)
 	if !curable {
 		return
 	}
+
 	c := &p.conn.comparison
 	untried := !v.Worked && v.Now-p.conn.since < Settled // Another new connection would fare no better.
 	if c.phase == draining || !c.attendsTo(cure) && !untried && p.allow(&p.cures, v.Now, r.maxBackoff) {
@@ -146,9 +149,11 @@ func (p *Policy) compared(a *Action, e Event, v View) {
 		p.dialTook.note(v.Now - e.Dial.Began)
 		p.reached(e.Dial, e.Epoch)
 	}
+
 	if c.phase != dialling || e.Dial.Number < c.first {
 		return
 	}
+
 	newest := e.Dial == c.latest
 	if c.causes&move != 0 {
 		p.falseAlarm = e.Finding != OtherMaster && e.Finding != Unreachable
@@ -165,11 +170,13 @@ func (p *Policy) compared(a *Action, e Event, v View) {
 		}
 		c.takeover = ifDifferent
 	}
+
 	if c.takeover != ifDifferent {
 		c.phase = draining
 		a.Do |= Drain
 		return
 	}
+
 	old := *c
 	if p.endComparison(v); !newest && old.causes&lackOfProof != 0 { // Newer calls wait for the newer dials.
 		*c = comparison{phase: dialling, first: e.Dial.Number + 1, latest: old.latest, slowAt: old.slowAt, causes: lackOfProof}

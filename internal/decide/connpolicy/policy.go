@@ -96,6 +96,7 @@ func (p *Policy) Connect(c Connection, v View) {
 	if c.Elected {
 		p.conn.proof = proof{at: never, byWitnesses: true}
 	}
+
 	p.dialTook.note(v.Now - c.DialledAt)
 	p.scheduleProbe(v.Now)
 	p.watch(v)
@@ -221,6 +222,7 @@ func (s *Settings) allow(b *backoff, now, longest time.Duration) bool {
 	if since < min(b.pause, longest) {
 		return false
 	}
+
 	if since > 2*probeEvery {
 		b.pause = 0
 	}

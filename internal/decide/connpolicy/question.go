@@ -48,6 +48,7 @@ func (p *Policy) answered(a *Action, e Event, v View) {
 	if e.Err == nil {
 		p.askTook.note(v.Now - asked.began)
 	}
+
 	switch {
 	case e.Err != nil:
 		p.disproved(e.Err, v)
@@ -57,6 +58,7 @@ func (p *Policy) answered(a *Action, e Event, v View) {
 	default:
 		p.conn.proof.byWitnesses = p.conn.Elected
 	}
+
 	switch {
 	case e.Answer == OwnerChanged:
 		a.Do |= Divert

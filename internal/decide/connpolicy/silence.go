@@ -44,6 +44,7 @@ func (p *Policy) look(a *Action, v View) {
 	if s.lookAt == 0 || v.Now < s.lookAt {
 		return
 	}
+
 	switch {
 	case v.InFlight+v.Waiting == 0:
 		s.state, s.lookAt = unwatched, 0

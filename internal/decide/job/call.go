@@ -142,6 +142,7 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 	if a.Failure != Outage || now < c.Deadline() { // One that was cut short explains nothing.
 		c.why = Unanswered
 	}
+
 	switch a.Failure {
 	case Fatal:
 		return Step{Do: Fail}
@@ -174,10 +175,12 @@ func (c *Call) Looked(now time.Duration, look Look, traces []Trace) Step {
 // note keeps what a look says, apart from its holder.
 func (c *Call) note(now time.Duration, look Look) {
 	c.lookedAt, c.roundTrip, c.sawOthers = now, now-look.Began, c.last.Failure == Refused || look.showsOthers(c.own)
+
 	if look.IsFree(c.own) { // fresh
 		c.watch.sawFree(look.Began, now, c.Window)
 		c.freeAt = look.Began
 	}
+
 	if look.rulesOut(c.own) { // doubt
 		if now-c.clearAt >= c.Wait {
 			c.blindEnd = now

@@ -62,6 +62,7 @@ func (c *Cluster) CensusDue(now time.Duration, troubled Troubled) bool {
 // Census begins a census. It asks members in trouble last, since they are the least likely to answer.
 func (c *Cluster) Census(now time.Duration, troubled Troubled) *Census {
 	c.censusAt, c.turn = now, c.turn+1
+
 	var fit, unfit []string
 	for _, endpoint := range rotated(c.announced(), c.turn) {
 		switch {
@@ -72,6 +73,7 @@ func (c *Cluster) Census(now time.Duration, troubled Troubled) *Census {
 			fit = append(fit, endpoint)
 		}
 	}
+
 	others := append(fit, unfit...)
 	witnesses := slices.Concat(c.voters(), others[:min(len(others), censusMembers)])
 	return &Census{Witnesses: witnesses, cluster: c, answers: map[string]memberReply{}, left: members{}}
@@ -83,10 +85,12 @@ func (c *Cluster) voters() []string { return c.listed[:min(len(c.listed), maxWit
 func (s *Census) Add(endpoint string, server Server) {
 	c := s.cluster
 	c.noteNode(endpoint, server)
+
 	maps.DeleteFunc(c.doubtedAt, func(_ string, at time.Duration) bool { return c.censusAt >= at+troubleCensusEvery })
 	if c.known() && c.Judge(endpoint, server) != nil {
 		c.doubtedAt[endpoint] = c.censusAt
 	}
+
 	if server.Clustered && !server.hasMap() && !server.HidesMap {
 		for _, id := range []string{server.NodeID, c.current.MemberAt(endpoint).ID} {
 			if c.members[id] {
@@ -94,6 +98,7 @@ func (s *Census) Add(endpoint string, server Server) {
 			}
 		}
 	}
+
 	// With several addresses, independent servers that stood in for each other would each grant the lock.
 	if server.hasMap() || !server.Clustered && !server.HidesMap && c.listsOnly(endpoint) {
 		s.answers[endpoint] = memberReply{server, endpoint, membersOf(server.Map)}
@@ -105,9 +110,11 @@ func (s *Census) Conclude(progress Progress, troubled Troubled) bool {
 	c := s.cluster
 	elected, votes := s.elect()
 	majority := votes > len(c.voters())/2
+
 	heir, hasHeir := s.heir(troubled)
 	ours := c.members.mostlyIn(heir.members)
 	foreign := majority && c.members.sharedWith(elected.members) == 0
+
 	switch {
 	case !c.known() && (majority || votes > 0 && progress >= Overdue),
 		foreign && (s.byName(elected) || !hasHeir && progress == Complete):
@@ -159,6 +166,7 @@ func (s *Census) elect() (best memberReply, votes int) {
 			tied = true
 		}
 	}
+
 	if tied {
 		return memberReply{}, 0
 	}
@@ -176,6 +184,7 @@ func (s *Census) heir(troubled Troubled) (best memberReply, ok bool) {
 		if m.shared == 0 || 2*m.shared < len(known)-len(s.left) && len(s.supporters(t)) == 0 {
 			continue
 		}
+
 		if known.mostlyIn(t.members) {
 			m.ours = 1
 			for _, r := range t.Map.Ranges {
@@ -184,6 +193,7 @@ func (s *Census) heir(troubled Troubled) (best memberReply, ok bool) {
 				}
 			}
 		}
+
 		if cmp.Or(m.ours-most.ours, m.healthy-most.healthy, m.shared-most.shared) > 0 {
 			best, most, ok = t, m, true
 		}

@@ -183,6 +183,7 @@ func (c *Cluster) replace(from string, s Server, now time.Duration) {
 		c.generation++
 		c.redirects = nil
 	}
+
 	c.clustered, c.origin, c.censusAt, c.sole = s.Clustered, from, now, ""
 	if s.hasMap() && from == c.listed[0] && len(c.redirects) == 0 {
 		c.sole = s.Map.Ranges[0].Members[0].Endpoint
@@ -242,6 +243,7 @@ func (c *Cluster) Ways(endpoint string) (ways []Way) {
 			ways = append(ways, way)
 		}
 	}
+
 	for _, listed := range c.listed {
 		if member.ID != "" && c.nodeAt[listed] == member.ID && hostOf(listed) != "" {
 			detour(listed)

@@ -24,6 +24,7 @@ func (p *Poll) count() (c count) {
 	for _, endpoint := range p.group.listed {
 		listed[voterOf(endpoint, p.answers[endpoint])] = true
 	}
+
 	informed, quorum := false, 0
 	for _, endpoint := range slices.Sorted(maps.Keys(p.answers)) {
 		r := p.answers[endpoint]
@@ -34,6 +35,7 @@ func (p *Poll) count() (c count) {
 			voters[voter] = true
 			c.nominations = append(c.nominations, r.Master)
 		}
+
 		ids[r.ID] = true
 		for _, peer := range r.Peers {
 			ids[peer.ID] = true
@@ -41,6 +43,7 @@ func (p *Poll) count() (c count) {
 		c.size, quorum = max(c.size, 1+r.Others), max(quorum, r.Quorum)
 		informed = informed || r.Informed()
 	}
+
 	delete(ids, "")
 	c.size = max(c.size, len(ids), len(listed), len(voters))
 	c.needed, c.byEpoch = c.size/2+1, p.group.guarded
@@ -134,9 +137,11 @@ func (p *Poll) failure(c count) error {
 			outage = cmp.Or(outage, r.Err)
 		}
 	}
+
 	for _, nomination := range c.nominations {
 		votes = max(votes, len(c.supporters(nomination).nominations))
 	}
+
 	e, needed := &NoMasterError{cause: cmp.Or(refusal, outage)}, 1
 	switch {
 	case p.group.guarded:
@@ -147,6 +152,7 @@ func (p *Poll) failure(c count) error {
 	default:
 		e.text = "the Sentinels name different masters: check that they watch the same group"
 	}
+
 	e.Permanent = refused > 0 && c.size-refused < needed && len(p.pending()) == 0 && (outage == nil || len(p.asked) <= c.size)
 	return e
 }

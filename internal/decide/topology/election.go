@@ -64,6 +64,7 @@ func (e *Election) Next(slow bool) (ask []string, over bool) {
 	if winner, _ := e.leader(); e.wins(winner) || e.hopeless != nil {
 		return nil, true
 	}
+
 	if len(e.asked) == 0 {
 		ask = e.take(e.cluster.lastVoters)
 	}
@@ -123,6 +124,7 @@ func (e *Election) Add(endpoint string, r slots.Roster) {
 		e.Fail(endpoint, errStranger)
 		return
 	}
+
 	delete(e.pending, endpoint)
 	for _, entry := range r.Entries {
 		if e.electorate[entry.ID].Endpoint == "" {
@@ -132,6 +134,7 @@ func (e *Election) Add(endpoint string, r slots.Roster) {
 	if len(e.electorate) > MaxVoters {
 		e.hopeless = fmt.Errorf("%w: there are %d, and the limit is %d", ErrUncountable, len(e.electorate), MaxVoters)
 	}
+
 	if _, voted := e.votes[r.Self]; !voted {
 		owner := r.OwnerOf(e.slot)
 		e.votes[r.Self] = vote{from: endpoint, owner: choice{owner.ID, owner.Epoch}}
@@ -175,6 +178,7 @@ func (e *Election) Result() (Owner, error) {
 		owner.Endpoint = e.cluster.endpointOf(owner)
 		return Owner{owner, winner.epoch}, nil
 	}
+
 	text := fmt.Sprintf("%d of the cluster's %d members agree on the owner of slot %d, and %d must", votes, len(e.electorate), e.slot, e.needed())
 	if len(e.votes) == 0 {
 		text = fmt.Sprintf("no member of the cluster tells who owns slot %d", e.slot)

@@ -42,6 +42,7 @@ func (m Master) Ways() []Way {
 	if len(local) == 1 {
 		located = appendNew(located, local[0])
 	}
+
 	ways := make([]Way, len(located))
 	for i, endpoint := range located {
 		ways[i].Endpoint = endpoint

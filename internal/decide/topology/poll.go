@@ -55,14 +55,17 @@ func (p *Poll) Add(endpoint string, r Report, now time.Duration) {
 			r = Report{Err: errOtherSentinel}
 		}
 	}
+
 	r.Master.located = seenFrom(endpoint, r.Master.Endpoint)
 	p.answers[endpoint] = r
 	for _, peer := range r.Peers {
 		p.announced = appendPeers(p.announced, Peer{peer.ID, seenFrom(endpoint, peer.Endpoint)}, peer)
 	}
+
 	if r.Informed() && !p.nominated {
 		p.nominated, p.deadline = true, now+p.group.patience
 	}
+
 	p.group.remember(p.announced)
 	p.group.note(endpoint, r)
 }
@@ -77,12 +80,14 @@ func (p *Poll) Next(now time.Duration) Step {
 		}
 		return Step{Done: true}
 	}
+
 	if p.first != nil {
 		if now < p.widenAt && (len(p.asked) == 0 || len(p.pending()) > 0) {
 			return Step{Ask: p.unasked(p.first), WakeAt: p.widenAt}
 		}
 		p.first, g.lastMajority, p.deadline = nil, nil, now+g.patience
 	}
+
 	step, overdue := Step{Ask: p.unasked(g.listed)}, now >= p.deadline
 	if !p.nominated && (overdue || len(p.pending()) == 0) {
 		p.announced = appendPeers(p.announced, g.peers...)
@@ -90,6 +95,7 @@ func (p *Poll) Next(now time.Duration) Step {
 	if !p.nominated || g.listedInReach() < count.size {
 		step.Ask = append(step.Ask, p.unasked(p.leads())...)
 	}
+
 	// An announced address that has failed before may be out of reach for good, as behind NAT.
 	awaited := slices.ContainsFunc(p.pending(), func(endpoint string) bool { return g.lists(endpoint) || !g.failed[endpoint] })
 	_, named := count.newest()

@@ -61,6 +61,7 @@ func (w *Waiter) Handle(e Event, v View) Step {
 func (w *Waiter) next(e Event, v View) Step {
 	w.placed = w.placed || e.Kind == Joined
 	w.metReaders = w.metReaders || e.Kind == Admitted || e.Refusal.Shared || e.Place.Shared // bar
+
 	admitted := e.Kind == Admitted && w.Role == Reader
 	// A wake-up and the reply to a join can both announce the same turn.
 	if turn := e.Kind == Woken || admitted || e.Place.IsTurn(); turn && !w.woken {
@@ -68,9 +69,11 @@ func (w *Waiter) next(e Event, v View) Step {
 		w.hasTurn, w.admitted = true, admitted
 		return Step{Do: Try}
 	}
+
 	if w.step.Do == Try && e.Kind != Refused {
 		return w.step
 	}
+
 	switch e.Kind {
 	case Yielded:
 		w.progressAt, w.ahead = v.Now, math.MaxInt
@@ -127,14 +130,17 @@ func (w *Waiter) refused(r Refusal, v View) Step {
 		w.refusing &= r.Failed
 	}
 	w.splitDelay = 0
+
 	if w.owed { // turn
 		w.owed = false
 		return Step{Do: Try}
 	}
+
 	w.countRetry(v)
 	// stray: The attempt may have reached one node before the release did, and needed that vote.
 	w.hasTurn = w.woken && r.Granted != 0 && r.Refused.Has(w.node)
 	w.admitted = w.admitted && w.hasTurn
+
 	if r.Granted != 0 || r.Failed.Has(v.Node) || w.woken { // split
 		w.splits++
 		// Rivals need about as long as this attempt did, unless it waited for a node that hangs.
@@ -150,16 +156,19 @@ func (w *Waiter) joined(p Place, v View) Step {
 	if p.Ahead < w.ahead {
 		w.progressAt, w.ahead = v.Now, p.Ahead
 	}
+
 	free, split := p.TTL == 0, w.splitDelay > 0
 	if v.OnlyNode && !free { // recheck: the key is no stray, so the queue waits for a reason
 		w.progressAt = v.Now
 	}
+
 	// The key that a join finds may be another waiter's, so it does not outweigh a vote of the node.
 	unheld := w.refusal.Granted.Has(w.node) || free && !w.refusal.Refused.Has(w.node)
 	lacking := split && unheld && w.refusal.ByQuorum && !w.refusal.Shared
 	if lacking && w.lackedAt == 0 {
 		w.lackedAt = max(w.refusedAt, 1)
 	}
+
 	switch {
 	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimTime) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
@@ -169,6 +178,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case !free:
 		w.splits = 0
 	}
+
 	lacksReaders := w.refusal.Shared && !p.Shared && !v.OnlyNode
 	stray := !free && (v.Stray || lacksReaders)
 	afterClaim := max(AfterClaim(v.ClaimTime), min(p.Claim, maxBackoff), v.MinSleep)
@@ -202,6 +212,7 @@ func (w *Waiter) joined(p Place, v View) Step {
 	case p.Ahead == 0: // backoff
 		return w.sleep(v, max(min(w.backoff(v), w.untilExpiry(p, v)), v.MinSleep), Try)
 	}
+
 	stagger := w.stagger(p, w.retryDelay(v)) // recheck
 	if v.Contended || free {                 // The lock is changing hands, so this reply is soon out of date.
 		stagger = min(stagger, ContendedFor+w.Random(ContendedFor))

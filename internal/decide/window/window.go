@@ -161,15 +161,18 @@ func (w *Window) Sent(now time.Duration, k Kind) {
 	if w.cutAt != 0 && now-w.cutAt >= memory {
 		w.size, w.calm, w.cutAt = max(w.size, initial), calmRounds, 0
 	}
+
 	w.inFlight++
 	if k != Upkeep {
 		w.used++
 	}
+
 	r := &w.round
 	begins := r.awaited == 0
 	if begins {
 		*r = round{first: w.base == 0, shortest: math.MaxInt64}
 	}
+
 	fillsHalf := r.used <= w.size/2 && w.used > w.size/2
 	if begins || fillsHalf || r.sentAt == now {
 		r.awaited, r.inFlight, r.sentAt, r.used = w.inFlight, w.inFlight, now, w.used
@@ -190,6 +193,7 @@ func (w *Window) Replied(now time.Duration, reply Reply) {
 	if took := now - reply.SentAt; took < cmp.Or(w.base, w.timeout) {
 		w.base = max(took, 1)
 	}
+
 	if r := &w.round; r.awaited > 0 {
 		arrived := now - reply.Lag
 		r.shortest = min(r.shortest, arrived-reply.SentAt)
@@ -199,6 +203,7 @@ func (w *Window) Replied(now time.Duration, reply Reply) {
 			w.judge(now, arrived-reply.SentAt)
 		}
 	}
+
 	w.heardAt = now
 	w.inFlight--
 	if reply.Kind != Upkeep {
@@ -219,8 +224,10 @@ func (w *Window) judge(now, took time.Duration) {
 	} else {
 		w.streak = streak{}
 	}
+
 	stalled := r.silence >= w.timeout/4 && took-r.silence <= target
 	recurs := w.late && wasLate || w.size <= small && wasSlow
+
 	w.mostUpkeep = 0
 	switch {
 	case took <= target:
@@ -242,6 +249,7 @@ func (w *Window) extendStreak(now time.Duration) {
 		*s = streak{began: now, shortest: shortest}
 	}
 	s.shortest = min(s.shortest, shortest)
+
 	const alike = 16 // Round trips are alike if they differ by a sixteenth at most.
 	if (shortest - s.plateau.shortest).Abs() > shortest/alike {
 		s.plateau = plateau{shortest: shortest, size: w.size, calm: w.calm}
@@ -254,6 +262,7 @@ func (w *Window) grow(took time.Duration) {
 		w.size = min(w.size+max(1, w.size>>(calmRounds-w.calm)), 2*w.round.peak, largest)
 	}
 	w.calm = min(w.calm+1, calmRounds)
+
 	// A stall in the first round looks like the base, so that round is no measure.
 	if !w.round.first {
 		w.needed = took
@@ -274,6 +283,7 @@ func (w *Window) cut(now, took time.Duration) {
 		return int(float64(calls) * float64(within) / float64(took))
 	}
 	w.mostUpkeep = max(leastUpkeep, atPace(r.inFlight, 2*w.timeout))
+
 	harmless, least := w.size/2, min(w.size, small)
 	if w.late {
 		harmless = min(harmless, few)
@@ -281,6 +291,7 @@ func (w *Window) cut(now, took time.Duration) {
 	if w.late || r.expired {
 		least = 1
 	}
+
 	if r.used > harmless {
 		w.size = max(least, min(w.size*3/4, atPace(r.used, w.target())))
 		w.calm, w.cutAt, w.needed = 0, now, min(took, w.Ample())
