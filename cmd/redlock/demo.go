@@ -35,12 +35,14 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 			if options.Duration < minDemo || options.Duration > maxDemo {
 				return usage("demo: duration of %v: want %v to %v", options.Duration, minDemo, maxDemo)
 			}
+
 			if len(options.Nodes) > 0 {
 				var err error
 				if options.Nodes, options.Reach, err = nodeOptions(ctx, c, logger(c)); err != nil {
 					return err
 				}
 			}
+
 			ok, err := demo.Run(ctx, options)
 			if err == nil && !ok {
 				err = &exitError{status: exitFailed}

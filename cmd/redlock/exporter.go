@@ -44,10 +44,12 @@ such as the ids of logins. So give it a pattern then, as in: redlock exporter 'o
 				return err
 			}
 			defer func() { _ = locker.Close() }() // It holds no lock whose release could fail.
+
 			pattern, err := after.pattern(c)
 			if err != nil {
 				return err
 			}
+
 			if _, _, err := net.SplitHostPort(c.String("listen")); err != nil {
 				return usage("exporter: --listen: %w", err)
 			}
@@ -55,6 +57,7 @@ such as the ids of logins. So give it a pattern then, as in: redlock exporter 'o
 			if err != nil {
 				return err
 			}
+
 			if pattern == "" && lacksKeyPrefix(locker) {
 				loggerAt(c, slog.LevelWarn).Warn(showsOtherData)
 			}

@@ -38,6 +38,7 @@ func newHelp(after rest) *cli.Command {
 			if len(after.operands(c)) == 0 {
 				return cli.ShowRootCommandHelp(c.Root())
 			}
+
 			name, err := after.operand(c, "command")
 			if err != nil {
 				return err

@@ -22,16 +22,19 @@ could say who holds it.`,
 			if err != nil {
 				return err
 			}
+
 			status, err := a.Inspect(ctx, name)
 			if err != nil {
 				return err
 			}
+
 			out := c.Root().Writer
 			if c.Bool(flagJSON) {
 				err = show.WriteJSON(out, show.DescribeStatus(status))
 			} else {
 				_, err = fmt.Fprint(out, show.StatusText(status))
 			}
+
 			switch {
 			case err != nil:
 				return err

@@ -61,6 +61,7 @@ func interruptible(parent context.Context) (context.Context, context.CancelFunc)
 			signal.Notify(signals, s)
 		}
 	}
+
 	go func() {
 		defer signal.Stop(signals)
 		select {
@@ -69,5 +70,6 @@ func interruptible(parent context.Context) (context.Context, context.CancelFunc)
 		case <-ctx.Done():
 		}
 	}()
+
 	return ctx, func() { cancel(context.Canceled) }
 }

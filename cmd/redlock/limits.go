@@ -22,6 +22,7 @@ func shorten(text string, status int) string {
 	for i, word := range words {
 		words[i] = errtext.Elide(word, errtext.MaxWord)
 	}
+
 	limit := maxMessage
 	if status == exitUsage || status == exitRunUsage {
 		limit = maxUsageMessage

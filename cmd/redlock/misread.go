@@ -76,6 +76,7 @@ func swallowedFlag(c *cli.Command, value string) string {
 	if flag, dashed := flagIn(c, value); dashed && len(flag) > 1 {
 		return "--" + flag
 	}
+
 	value = settings.TrimStray(value)
 	if word := trimDashes(value); word != value && word != "" {
 		if flag, _ := flagIn(c, word[:1]); flag != "" {
@@ -128,6 +129,7 @@ func doubtAbout(c *cli.Command, names []string, i int) string {
 	case i == 0 && c.IsSet(settings.KeyPrefix) && c.String(settings.KeyPrefix) == "" && strings.HasSuffix(name, ":"):
 		return "looks like the key prefix; put no space after --key-prefix="
 	}
+
 	if _, err := exec.LookPath(name); err == nil && i > 0 {
 		return "is also a program; to run it, put -- before it"
 	}
@@ -142,6 +144,7 @@ func nodeAmongNames(lists, names []string) bool {
 	if err != nil || len(addrs) != 1 || len(names) < 2 {
 		return false
 	}
+
 	node, _ := pool.ParseAddress(addrs[0]) // SplitAddresses has accepted it.
 	nodeHost, nodePort, _ := net.SplitHostPort(node.Endpoint)
 	return slices.ContainsFunc(names, func(name string) bool {

@@ -18,6 +18,7 @@ func expandShortFlags(root *cli.Command, args []string) []string {
 	if args[len(args)-1] == completionRequest {
 		return args
 	}
+
 	flags, commandSeen := root.Flags, false
 	expanded, isValue := []string{args[0]}, false
 	for i, arg := range args[1:] {
@@ -55,6 +56,7 @@ func splitShortFlags(flags []cli.Flag, word string) []string {
 	if name, _, _ := strings.Cut(word[1:], "="); findFlag(flags, name) != nil {
 		return nil
 	}
+
 	var separate []string
 	for i := 1; i < len(word); i++ {
 		letter, value := word[i:i+1], strings.TrimPrefix(word[i+1:], "=")

@@ -45,6 +45,7 @@ func (w *bystander) ask() (counts signalCounts) {
 	if err != nil {
 		return signalCounts{}
 	}
+
 	_ = w.in.SetReadDeadline(time.Now().Add(helperTimeout)) // Pipes have deadlines.
 	for w.unread++; w.unread > 0; w.unread-- {
 		if counts, err = receive[signalCounts](w.pipes); err != nil {
@@ -76,6 +77,7 @@ func (w *bystander) match(s syscall.Signal) bool {
 	if w.unmatched[s] == 0 {
 		return false
 	}
+
 	// Stop signals discard some copies of SIGCONT, so they cannot be counted. Passing one on by mistake
 	// would cancel the next Ctrl-Z.
 	if s != syscall.SIGCONT {
@@ -89,6 +91,7 @@ func (w *bystander) match(s syscall.Signal) bool {
 func serveAsBystander(p pipes) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, slices.Concat(ending, crashing, others, stopping)...)
+
 	var counts signalCounts // The first reply says that the bystander is ready.
 	for send(p, counts) == nil {
 		if _, err := receive[byte](p); err != nil {

@@ -54,10 +54,12 @@ func readLaunch(r io.Reader) (launch, error) {
 	if err := binary.Read(r, binary.NativeEndian, &header); err != nil {
 		return launch{}, err
 	}
+
 	var text strings.Builder
 	if _, err := io.CopyN(&text, r, int64(header.Size)); err != nil {
 		return launch{}, err
 	}
+
 	words := strings.Split(text.String(), "\x00")
 	if header.Args == 0 || header.Args >= uint32(len(words)) {
 		return launch{}, io.ErrUnexpectedEOF
@@ -78,6 +80,7 @@ func (l launch) start() (id int, err error) {
 			attr.Sys.Foreground, attr.Sys.Ctty = true, tty.fd
 		}
 	}
+
 	id, err = syscall.ForkExec(l.path, l.args, attr)
 	if errors.Is(err, syscall.ENOEXEC) && isText(l.path) {
 		return syscall.ForkExec("/bin/sh", append([]string{"/bin/sh", l.path}, l.args[1:]...), attr)
@@ -92,6 +95,7 @@ func isText(path string) bool {
 		return false
 	}
 	defer func() { _ = f.Close() }()
+
 	beginning := make([]byte, 128)
 	n, _ := f.Read(beginning)
 	return !slices.Contains(beginning[:n], 0)

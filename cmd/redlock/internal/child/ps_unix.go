@@ -33,6 +33,7 @@ func parsePS(out string) (all []process) {
 		if n < 4 || p.id <= 0 { // A zombie may have no start and no arguments.
 			continue
 		}
+
 		p.state = state[0]
 		if start, err := time.Parse(time.ANSIC, strings.Join([]string{weekday, month, day, hour, year}, " ")); err == nil {
 			p.start = int(start.Unix())

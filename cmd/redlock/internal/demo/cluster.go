@@ -37,6 +37,7 @@ func newCluster(ctx context.Context, addrs []string, reach []redlock.Option) (_ 
 			c.close()
 		}
 	}()
+
 	if len(addrs) == 0 {
 		if c.embedded, err = redlocktest.New(defaultNodes); err != nil {
 			return nil, err
@@ -46,6 +47,7 @@ func newCluster(ctx context.Context, addrs []string, reach []redlock.Option) (_ 
 	if err := c.check(ctx, reach); err != nil { // first: New says best what is wrong with an address
 		return nil, err
 	}
+
 	for _, addr := range c.addrs {
 		server, err := pool.ParseAddress(addr)
 		if err != nil {
@@ -69,6 +71,7 @@ func (c *cluster) check(ctx context.Context, reach []redlock.Option) error {
 	if len(c.addrs) < 3 {
 		return errors.New("a single node has no minority that could fail: give 3 or more, or leave out --nodes and unset REDLOCK_NODES to use embedded ones")
 	}
+
 	status, err := a.Inspect(context.WithoutCancel(ctx), "redlock-demo")
 	for i := 0; err == nil && i < len(status.Nodes); i++ {
 		if n := &status.Nodes[i]; n.Err != nil {

@@ -52,6 +52,7 @@ func Run(ctx context.Context, o Options) (ok bool, err error) {
 		return false, err
 	}
 	defer c.close()
+
 	var all [lockers]*redlock.Locker
 	for i := range all {
 		all[i], err = redlock.New(c.addrs, append([]redlock.Option{redlock.WithTTL(ttl), redlock.WithNodeTimeout(nodeTimeout)},
@@ -66,6 +67,7 @@ func Run(ctx context.Context, o Options) (ok bool, err error) {
 	show := newTimeline(o.Out, c.nodes)
 	guarded := &resource{timeline: show}
 	name := "redlock-demo-" + rand.Text()[:8]
+
 	acting, cancel := context.WithTimeout(ctx, o.Duration)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -76,6 +78,7 @@ func Run(ctx context.Context, o Options) (ok bool, err error) {
 		}
 		wg.Go(func() { guarded.contend(acting, i, all[i/perLocker], own) })
 	}
+
 	for _, f := range plan(len(c.nodes), o.Duration) {
 		wg.Go(func() {
 			if rest(acting, f.from) {
@@ -87,11 +90,13 @@ func Run(ctx context.Context, o Options) (ok bool, err error) {
 			}
 		})
 	}
+
 	for rest(acting, rowLength) {
 		show.row()
 	}
 	wg.Wait()
 	show.row()
+
 	text, ok := guarded.verdict()
 	_, _ = fmt.Fprintln(o.Out, "\n"+text)
 	return ok, nil

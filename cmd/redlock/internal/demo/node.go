@@ -69,12 +69,14 @@ func (n *node) dial(ctx context.Context, network, address string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.fault == Killed {
 		_ = server.Close()
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
+
 	c := &conn{Conn: server, node: n}
 	n.conns[c] = struct{}{}
 	return c, nil

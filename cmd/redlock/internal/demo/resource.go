@@ -66,6 +66,7 @@ func (r *resource) use(contender int, k *redlock.Lock) {
 	case <-time.After(minWork + rand.N(maxWork-minWork)):
 	case <-k.Done():
 	}
+
 	if k.Err() == nil {
 		r.counter.Store(counter + 1)
 		r.visits.Add(1)

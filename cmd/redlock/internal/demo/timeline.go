@@ -31,6 +31,7 @@ type timeline struct {
 func newTimeline(out io.Writer, nodes []*node) *timeline {
 	t := &timeline{out: out, nodes: nodes, clock: clock.System()}
 	t.began = t.clock.Elapsed()
+
 	var line strings.Builder
 	line.WriteString("   time ")
 	for i := range contenders {
@@ -84,6 +85,7 @@ func (t *timeline) next() string {
 	now := t.now()
 	var line strings.Builder
 	fmt.Fprintf(&line, "%6.2fs ", now.Seconds())
+
 	for i := range contenders {
 		if t.since[i] != 0 {
 			t.held[i] += now - t.since[i]
@@ -92,10 +94,12 @@ func (t *timeline) next() string {
 		line.WriteString(" " + bar(float64(t.held[i])/float64(now-t.last)))
 		t.held[i] = 0
 	}
+
 	line.WriteString("  ")
 	for _, n := range t.nodes {
 		line.WriteString(" " + n.state().String() + " ")
 	}
+
 	indent := strings.Repeat(" ", utf8.RuneCountInString(line.String())+1)
 	line.WriteString(" " + strings.Join(t.news, "\n"+indent))
 	t.last, t.news = now, nil
@@ -108,6 +112,7 @@ func bar(share float64) string {
 	if share > 0 {
 		eighths = max(eighths, 1)
 	}
+
 	text := strings.Repeat("█", eighths/8)
 	if rest := eighths % 8; rest > 0 {
 		text += string([]rune("▏▎▍▌▋▊▉")[rest-1])

@@ -36,6 +36,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	defer stop()
+
 	cluster := admin.Of(locker)
 	notices, err := cluster.Watch(ctx, pattern, admin.WithInterval(every))
 	if err == nil {
@@ -44,6 +45,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+
 	board := NewBoard()
 	board.settings = settingRows(node.SetOf(locker).Locker)
 	helpers.Go(func() {
@@ -59,6 +61,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 			prober.awaitPause(ctx, board.nextCheck())
 		}
 	})
+
 	server := &http.Server{
 		Handler:           board.Handler(l.Addr().(*net.TCPAddr).IP.IsLoopback()),
 		ReadHeaderTimeout: writeLimit,
@@ -71,6 +74,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 		_ = server.Shutdown(limited)
 		_ = server.Close() // whoever is left does not read
 	})
+
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -88,6 +92,7 @@ func (b *Board) Handler(local bool) http.Handler {
 	})
 	// The nodes do not count: restarting the exporter in an outage would only hide the outage.
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit(w)
 		// Any website can make its own name lead to 127.0.0.1, and have its visitor's browser read what is there.
@@ -95,6 +100,7 @@ func (b *Board) Handler(local bool) http.Handler {
 			http.Error(w, "The Host header must be localhost or an IP address.", http.StatusForbidden)
 			return
 		}
+
 		// Only our own files, and no markup from a script.
 		w.Header().Set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'; "+
 			"require-trusted-types-for 'script'; trusted-types 'none'")
@@ -119,6 +125,7 @@ func (b *Board) serveEvents(w http.ResponseWriter, r *http.Request) {
 		if _, err := fmt.Fprintf(w, "data: %s\n\n", text); err != nil || http.NewResponseController(w).Flush() != nil {
 			return
 		}
+
 		select {
 		case <-time.After(viewEvery):
 		case <-r.Context().Done():

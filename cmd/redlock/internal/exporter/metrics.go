@@ -35,6 +35,7 @@ func (b *Board) Metrics() string {
 	add := func(name string, value any, labels string, texts ...any) {
 		samples[name] = append(samples[name], fmt.Sprintf(name+labels+" %v\n", append(texts, value)...))
 	}
+
 	if len(b.nodes) > 0 {
 		margin, length := b.nodes.margin()
 		add("redlock_nodes", length, "")
@@ -45,6 +46,7 @@ func (b *Board) Metrics() string {
 		add("redlock_node_quarantined", oneIf(n.state == statePaused), "{node=%q}", n.addr)
 		add("redlock_node_pause_seconds", int64(n.pauseLeft()/time.Second), "{node=%q}", n.addr)
 	}
+
 	counted := make(map[admin.Member]bool)
 	for _, m := range b.members {
 		// A cluster can remember several dead members at one address.
@@ -53,9 +55,11 @@ func (b *Board) Metrics() string {
 			add("redlock_member_state", 1, "{node=%q,member=%q,role=%q,state=%q}", m.Node, shown(m.Addr), m.Role, m.State)
 		}
 	}
+
 	for _, r := range b.survivalRows() {
 		add("redlock_verdict", 1, "{accident=%q,survives=%q}", r.accident, r.answer)
 	}
+
 	for i, f := range b.findings {
 		// There can be several findings about one clock, or about the masters of one cluster.
 		same := func(g admin.Finding) bool { return g.Node == f.Node && g.Level == f.Level && g.What == f.What }
@@ -72,6 +76,7 @@ func (b *Board) Metrics() string {
 		waiters[l.label] += l.Status.Waiters
 		oldest[l.label] = max(oldest[l.label], time.Since(l.since).Seconds())
 	}
+
 	for _, label := range slices.Sorted(maps.Keys(b.changes)) {
 		name := shown(label) // so that %q escapes no more than Prometheus allows
 		if b.outage == nil { // otherwise these are not known

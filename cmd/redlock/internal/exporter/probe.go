@@ -62,6 +62,7 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 		node int
 		end  time.Duration // 0 if the server has shown no pause
 	}
+
 	var calls []pool.Call
 	for i := range p.set.Nodes {
 		for _, key := range p.keys(i) {
@@ -72,6 +73,7 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 			calls = append(calls, pool.Call{Script: script, Node: i})
 		}
 	}
+
 	replies := make(chan pause, len(calls)) // has room for all, so that a late reply blocks no pool
 	receiver := pool.ReceiverFunc(func(i int, r pool.Result) {
 		reply := pause{node: i}
@@ -80,10 +82,12 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 		}
 		replies <- reply
 	})
+
 	for _, c := range calls {
 		c.To, c.Began = receiver, p.set.Clock.Elapsed()
 		p.set.Nodes[c.Node].Route(c.Script.Key).Start(c)
 	}
+
 	for range calls {
 		select {
 		case r := <-replies:
@@ -102,11 +106,13 @@ func (p *prober) keys(i int) (keys []string) {
 	if !p.guarded(i) {
 		return nil
 	}
+
 	n := p.set.Nodes[i]
 	servers := len(n.Servers())
 	if slots.HasTag(p.set.KeyAt(i, p.set.KeyPrefix)) {
 		servers = 1 // All locks are in one slot.
 	}
+
 	// The search is bounded because a master can lose its last slot meanwhile.
 	found := make(map[*pool.Pool]bool)
 	for suffix := 0; len(keys) < servers && suffix < 16*slots.Count; suffix++ {

@@ -81,6 +81,7 @@ func (r nodeRow) cells() []string {
 		level = admin.LevelWarning
 	case stateDown, stateNoGrants:
 	}
+
 	if r.list != "" {
 		return []string{level.String(), r.addr, listNames[r.list], string(r.state)}
 	}
@@ -162,10 +163,12 @@ func (r lockRow) cells() []string {
 	if r.ttl != admin.Forever {
 		ttl = r.ttl.Truncate(time.Second).String()
 	}
+
 	waiters := strconv.Itoa(r.waiters)
 	if r.moreWaiters {
 		waiters = "≥ " + waiters
 	}
+
 	owner := cmp.Or(shown(r.owner), "(no label)")
 	return []string{admin.LevelOK.String(), shown(r.name), owner, held, ttl, waiters, r.votes}
 }

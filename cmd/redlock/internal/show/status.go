@@ -25,6 +25,7 @@ func StatusText(s *admin.Status) string {
 	default: // the nodes say the rest
 	}
 	t.WriteByte('\n')
+
 	if d := s.NodesDiffer; d != nil {
 		fmt.Fprintf(&t, "warning: %s\n  It may hold the lock whatever these nodes say, and so may another client. Give all clients the same list.\n", differenceText(d))
 	}
@@ -37,10 +38,12 @@ func StatusText(s *admin.Status) string {
 	if s.Waiters > 0 {
 		fmt.Fprintf(&t, "waiters: %d\n", s.Waiters)
 	}
+
 	width := 0
 	for i := range s.Nodes {
 		width = max(width, len(nodeLabel(s.Nodes[i].Addr, s.Nodes[i].List)))
 	}
+
 	holders := NumberHolders(s)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -112,6 +115,7 @@ func ListLine(s *admin.Status) string {
 	if s.Token() == "" {
 		owner, nodes = "several", ""
 	}
+
 	line := fmt.Sprintf(listFormat, s.State, nodes, ttl, owner, Plain(s.Name))
 	if d := s.NodesDiffer; d != nil {
 		line += "  (warning: " + differenceText(d) + ", so the lock can have two holders)"
@@ -166,6 +170,7 @@ func readersText(s *admin.Status) string {
 	if len(s.Readers) == 0 && !s.ReadersIncomplete {
 		return ""
 	}
+
 	var t strings.Builder
 	t.WriteString("readers:\n")
 	for _, r := range s.Readers {
@@ -183,10 +188,12 @@ func semaphoreText(s *admin.Status) string {
 	if sem == nil {
 		return ""
 	}
+
 	lead := "this is a permit:"
 	if sem.Name == s.Name {
 		lead = "the plain lock is free, but"
 	}
+
 	state := Plural(sem.Held, "permit") + " held"
 	if sem.Waiters > 0 {
 		state += ", and " + Plural(sem.Waiters, "waiter") + " for any of them"
