@@ -13,6 +13,7 @@ func findingsOf(servers []*server) (merged []Finding) {
 	if len(servers) == 1 {
 		return servers[0].findings()
 	}
+
 	own := make([][]Finding, len(servers))
 	count := make(map[Finding]int)
 	for i, n := range servers {
@@ -21,6 +22,7 @@ func findingsOf(servers []*server) (merged []Finding) {
 			count[f]++
 		}
 	}
+
 	for i, n := range servers {
 		for _, f := range own[i] {
 			switch {
@@ -34,6 +36,7 @@ func findingsOf(servers []*server) (merged []Finding) {
 			if f.Kind == FindingUnreachable && reachable {
 				f.Kind, f.Endangers = FindingNoGrants, "availability: the node grants no locks in the slots of this master"
 			}
+
 			same := slices.IndexFunc(merged, func(g Finding) bool { return g.What == f.What && g.Kind == f.Kind && g.Fix == f.Fix })
 			switch {
 			case same >= 0:

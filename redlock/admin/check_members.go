@@ -104,6 +104,7 @@ func (c *crew) lacksReplica(master *survey.Entry) bool {
 	if master.Info["connected_slaves"] == "0" || c.noSentinel(hasCandidate) {
 		return true
 	}
+
 	for i := range c.Entries {
 		e, state := &c.Entries[i], c.members[i].State
 		if e.Role == survey.AsReplica && e.Shard == master.Shard && state != MemberDown && state != MemberDetached && !c.barred(e) && !c.suspectedByAll(e) {
@@ -239,6 +240,7 @@ func (c *crew) fragile() bool {
 	if c.lacksVoters() || c.noSentinel(func(o *survey.Outlook) bool { return canLead(o) && hasCandidate(o) && !c.blockedByTilt(o) }) {
 		return true
 	}
+
 	majority, alive := c.Witnesses/2+1, c.Witnesses
 	for i := range c.Entries {
 		e := &c.Entries[i]

@@ -63,6 +63,7 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 	if _, err := a.locker.Key(pattern); err != nil { // the limits of names hold for patterns, too
 		return err
 	}
+
 	if !strings.ContainsAny(pattern, `*?[\`) {
 		locks, err := a.inspect(ctx, "list", pattern)
 		if err == nil && len(locks[0].holders()) > 0 {
@@ -70,11 +71,13 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 		}
 		return err
 	}
+
 	scans := make([]*scan, len(a.locker.Nodes))
 	for i := range scans {
 		scans[i] = a.newScan(i, pattern)
 		defer scans[i].disconnect()
 	}
+
 	failed := make([]error, len(scans))
 	seen := make(map[string]bool)
 	for slices.ContainsFunc(scans, func(s *scan) bool { return !s.done }) {
@@ -93,6 +96,7 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 		if err := a.ended(ctx, "list", pattern); err != nil {
 			return err
 		}
+
 		var names []string
 		for _, name := range slices.Concat(pages...) {
 			if !seen[name] {
@@ -100,9 +104,11 @@ func (a *Admin) list(ctx context.Context, pattern string, yield func(*Status) bo
 				names = append(names, name)
 			}
 		}
+
 		if err := a.requireQuorum(failed, "list", pattern); err != nil {
 			return err
 		}
+
 		for page := range slices.Chunk(names, pageSize) {
 			locks, err := a.inspect(ctx, "list", page...)
 			if err != nil {

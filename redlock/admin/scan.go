@@ -66,12 +66,14 @@ func (s *scan) next(ctx context.Context) (keys []string, err error) {
 		return nil, err
 	}
 	defer end()
+
 	if s.at == len(s.servers) {
 		if err := s.node.Refresh(ctx); err != nil {
 			return nil, err
 		}
 		s.servers, s.at, s.cursor = s.node.Servers(), 0, scripts.FirstPage
 	}
+
 	reply, err := s.page(ctx)
 	if err != nil {
 		return nil, err
@@ -79,6 +81,7 @@ func (s *scan) next(ctx context.Context) (keys []string, err error) {
 	if s.cursor, keys, err = scripts.ParseScan(reply); err != nil || s.cursor != "" {
 		return keys, err
 	}
+
 	s.disconnect()
 	if s.at, s.cursor = s.at+1, scripts.FirstPage; s.at < len(s.servers) {
 		return keys, nil
@@ -98,12 +101,14 @@ func (s *scan) page(ctx context.Context) (_ any, err error) {
 		}
 		life, s.hangUp = context.WithCancel(life)
 	}
+
 	defer context.AfterFunc(ctx, s.hangUp)()
 	if s.conn == nil {
 		if s.conn, err = server.Connect(life); err != nil {
 			return nil, err
 		}
 	}
+
 	reply, err := redis.DoWithTimeout(s.conn, s.admin.locker.Node.Timeout, call.Command, call.Args...)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, pool.ErrTimeout
@@ -135,6 +140,7 @@ func (s *scan) endPass(ctx context.Context) error {
 		s.done = true
 		return nil
 	}
+
 	err := s.requireAllMasters(ctx)
 	if s.passes++; err == nil {
 		s.complete++
@@ -161,6 +167,7 @@ func (s *scan) requireAllMasters(ctx context.Context) error {
 		}
 		read, needed = append(read, roster.Self), append(needed, roster.Holders()...)
 	}
+
 	for _, id := range needed {
 		if !slices.Contains(read, id) {
 			return fmt.Errorf("the master %.40q is not in the slot map yet, so its locks cannot be listed", id)

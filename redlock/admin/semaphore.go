@@ -53,6 +53,7 @@ func (a *Admin) findPermits(ctx context.Context, s *Status, name string) (*Semap
 	for i := range s.Nodes {
 		failed[i] = s.Nodes[i].Err
 	}
+
 	found := &Semaphore{Name: name}
 	for first, last := 1, firstPermits; first <= last; first, last = last+1, min(4*last, last+pageSize, node.PermitLimit) {
 		names := a.permitNames(name, first, last)
@@ -60,6 +61,7 @@ func (a *Admin) findPermits(ctx context.Context, s *Status, name string) (*Semap
 		if err != nil {
 			return nil, err
 		}
+
 		before := found.Held
 		for _, p := range permits {
 			if p.State == StateHeld && p.isLock() {
@@ -69,6 +71,7 @@ func (a *Admin) findPermits(ctx context.Context, s *Status, name string) (*Semap
 		if found.Held == 0 {
 			return nil, nil //nolint:nilnil // Most names have no semaphore.
 		}
+
 		// Free permits are included, because the last one may be changing hands.
 		waiters, err := a.permitWaiters(ctx, permits, failed, "inspect", s.Name)
 		if err != nil {
@@ -77,6 +80,7 @@ func (a *Admin) findPermits(ctx context.Context, s *Status, name string) (*Semap
 		for _, count := range waiters {
 			found.Waiters += count
 		}
+
 		if found.Held == before {
 			break
 		}
@@ -105,6 +109,7 @@ func (a *Admin) addPermitWaiters(ctx context.Context, locks []*Status, failed []
 	if len(permits) == 0 {
 		return nil
 	}
+
 	waiters, err := a.permitWaiters(ctx, permits, failed, op, names...)
 	for i, count := range waiters {
 		permits[i].Waiters += count
@@ -120,10 +125,12 @@ func (a *Admin) permitWaiters(ctx context.Context, permits []*Status, failed []e
 		key, size, _ := cutPermit(a.locker.KeyPrefix + p.Name)
 		calls[i] = scripts.InspectSemaphore(scripts.SemaphoreKey(key, size))
 	}
+
 	results, err := a.sendToRest(ctx, calls, failed, op, names...)
 	if err != nil {
 		return nil, err
 	}
+
 	waiters := make([]int, len(permits))
 	for i := range permits {
 		for _, r := range results[i] {

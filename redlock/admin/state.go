@@ -81,6 +81,7 @@ func (s *Status) conclude(lists lease.Lists) {
 	holders := s.holders()
 	s.State, s.TTL, s.TwoHolders = StateUnknown, 0, false
 	s.setToken("")
+
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if n.Err != nil {
@@ -89,6 +90,7 @@ func (s *Status) conclude(lists lease.Lists) {
 		if !n.Held {
 			continue
 		}
+
 		s.compareLists(lists, i, n.Token())
 		// Each of two lists can have a holder. The choice must not depend on TTLs, or Watch would see
 		// the holder change at each renewal.
@@ -102,6 +104,7 @@ func (s *Status) conclude(lists lease.Lists) {
 	if s.State == StateHeld {
 		return
 	}
+
 	undecided := lists.Either(missing) // These nodes may have a token that no other node shows.
 	for value, h := range holders {
 		undecided = undecided || h.winsOn(lists, h.on|missing)
@@ -109,6 +112,7 @@ func (s *Status) conclude(lists lease.Lists) {
 			s.setToken(value)
 		}
 	}
+
 	switch {
 	case undecided:
 		s.State = StateUnknown

@@ -197,10 +197,12 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 		}
 		calls[i] = scripts.Inspect(key)
 	}
+
 	results, err := a.sendToRest(ctx, calls, failed, op, names...)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, s := range locks {
 		for node, r := range results[i] {
 			var key scripts.Inspected
@@ -213,6 +215,7 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 			if scripts.IsShared(key.Value) {
 				key.Value = scripts.SharedMarker // Its suffix differs between nodes.
 			}
+
 			// All queue at one node, unless the list of nodes is being changed.
 			s.Waiters = max(s.Waiters, key.Waiters)
 			s.FencingToken = max(s.FencingToken, uint64(key.Fence))
@@ -221,6 +224,7 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, key.Err), List: listOf(lists, node), token: secret.New(key.Value),
 			}
 		}
+
 		s.answered = a.locker.Clock.Elapsed()
 		s.conclude(lists)
 	}
@@ -256,6 +260,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 	if s == nil || !slices.EqualFunc(s.Nodes, a.locker.Nodes, ours) {
 		return config.Errorf("the status that Break was given is not of these nodes")
 	}
+
 	key, err := a.locker.Key(s.Name)
 	if err != nil {
 		return err
@@ -264,6 +269,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 	if slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Held && n.token == nil }) {
 		return config.Errorf("the status that Break was given does not have the tokens; they are not kept when one is encoded")
 	}
+
 	switch {
 	case s.State == StateFree:
 	case len(holders) == 0:
@@ -279,6 +285,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 		case <-time.After(a.locker.Node.Timeout):
 		case <-ctx.Done(): // inspect says so
 		}
+
 		now, err := a.inspect(ctx, "break", s.Name)
 		if err != nil {
 			return err
@@ -290,6 +297,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 			}
 		}
 	}
+
 	var failed error
 	for value := range holders {
 		if scripts.IsShared(value) {
@@ -298,6 +306,7 @@ func (a *Admin) Break(ctx context.Context, s *Status) error {
 			failed = cmp.Or(failed, a.release(ctx, key, value, s.Name))
 		}
 	}
+
 	if failed != nil || s.State != StateHeld {
 		return failed
 	}
@@ -313,12 +322,14 @@ func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) erro
 		if err != nil {
 			return nil //nolint:nilerr // A quorum has confirmed the deletion, and nothing says otherwise.
 		}
+
 		left := now[0]
 		left.Readers = slices.DeleteFunc(left.Readers, func(r Reader) bool {
 			return !slices.ContainsFunc(broken.Readers, func(old Reader) bool { return old.token.Reveal() == r.token.Reveal() })
 		})
 		// Other libraries restore nothing, and may give the next holder the same value.
 		writer := !broken.Shared && token.Owner(broken.Token()) != "" && left.holders()[broken.Token()].on != 0
+
 		switch {
 		case !writer && len(left.Readers) == 0:
 			return nil

@@ -107,6 +107,7 @@ func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) 
 		}
 		o(w)
 	}
+
 	switch {
 	case w.every <= 0:
 		return nil, config.Errorf("WithInterval(%v): not positive", w.every)
@@ -116,6 +117,7 @@ func (a *Admin) Watch(ctx context.Context, pattern string, opts ...WatchOption) 
 	if _, err := a.locker.Key(cmp.Or(pattern, "*")); err != nil {
 		return nil, err
 	}
+
 	ctx, end, err := a.begin(ctx, "watch", pattern)
 	if err != nil {
 		return nil, err
@@ -169,6 +171,7 @@ func (w *watcher) run(ctx context.Context) {
 			w.send(ctx, Notice{Kind: NoticeNoQuorum, Err: err})
 		}
 		outage = !w.sees
+
 		select {
 		case <-time.After(w.every): // a pause also if listing takes long
 		case <-ctx.Done():
@@ -188,6 +191,7 @@ func (w *watcher) look(ctx context.Context) error {
 			return err
 		}
 	}
+
 	// While a node is down, a lock of another library can look like other data to List.
 	for page := range slices.Chunk(slices.Collect(maps.Keys(gone)), pageSize) {
 		locks, err := w.admin.inspect(ctx, "watch", page...)
@@ -221,6 +225,7 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 	if s.State == StateUnknown {
 		return true
 	}
+
 	last, known := w.held[s.Name]
 	if known && (s.State != StateHeld || s.Token() != last.Status.Token()) {
 		passed, kind := s.answered-last.Status.asked, NoticeExpired
@@ -234,6 +239,7 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 	if s.State != StateHeld {
 		return true // an attempt or a release that is under way looks the same
 	}
+
 	n := Notice{Kind: NoticeAcquired, Name: s.Name, Owner: s.Owner, Shared: s.Shared, TTL: s.TTL, Status: s}
 	switch {
 	case known:
@@ -241,6 +247,7 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 	case !w.sees:
 		n.Kind, n.HeldLonger = NoticeFound, true
 	}
+
 	seen := sighting{Notice: n}
 	if known {
 		seen.stuck, seen.owed = last.stuck, last.owed
@@ -249,12 +256,14 @@ func (w *watcher) compare(ctx context.Context, s *Status) bool {
 		seen.followReaders(last.readers)
 		n = seen.Notice
 	}
+
 	taken := seen.owed || w.offer(ctx, n)
 	if taken && !seen.stuck && w.stuckAfter > 0 && n.Held >= w.stuckAfter {
 		n.Kind = NoticeStuck
 		taken = w.offer(ctx, n)
 		seen.stuck, seen.owed = taken, !taken
 	}
+
 	if taken || known {
 		w.held[s.Name] = seen
 	}

@@ -37,6 +37,7 @@ func (s subject) questions(channel string) []question {
 		text, s.Failed.Info = redis.String(r.Value, r.Err)
 		s.Info = info.Parse(text)
 	}
+
 	// Old servers take one setting at a time, and a pattern could return passwords.
 	setting := func(name string, value *string) question {
 		return question{"CONFIG GET " + name, func(r pool.Reply) {
@@ -44,11 +45,13 @@ func (s subject) questions(channel string) []question {
 			*value = cmp.Or(shown[name], s.Info[name])
 		}}
 	}
+
 	noteChannels := func(r pool.Reply) { s.Failed.Channels = cmp.Or(s.Failed.Channels, r.Err) }
 	noteWatchers := func(r pool.Reply) {
 		subscribers, _ := redis.Int64Map(r.Value, r.Err) // noteChannels reports a refusal of PUBSUB.
 		s.Watchers = subscribers[helloChannel]
 	}
+
 	return []question{
 		{"INFO", noteInfo},
 		setting("appendfsync", &s.Settings.AppendFsync),
@@ -68,6 +71,7 @@ func (s subject) examine(ctx context.Context, channel string, timeout time.Durat
 	for i, q := range questions {
 		commands[i] = q.command
 	}
+
 	replies, err := s.pool.Ask(ctx, commands...)
 	if err == nil && refusal.Of(replies[0].Err) == refusal.LoggedOut {
 		err = replies[0].Err
@@ -76,11 +80,13 @@ func (s subject) examine(ctx context.Context, channel string, timeout time.Durat
 		s.noteSilence(ctx, err)
 		return
 	}
+
 	s.RoundTrip = timeout
 	for i, r := range replies {
 		s.RoundTrip = min(s.RoundTrip, r.Received-r.Sent)
 		questions[i].note(r)
 	}
+
 	s.Clock = survey.ReadClock(toTime)
 	s.compareRate(ctx, toTime)
 	if s.IsSentinel() {
@@ -122,6 +128,7 @@ func (s subject) compareRate(ctx context.Context, first pool.Reply) {
 	case <-ctx.Done():
 		return
 	}
+
 	again, err := s.pool.Ask(ctx, "TIME")
 	if err != nil {
 		return

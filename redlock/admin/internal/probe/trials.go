@@ -46,6 +46,7 @@ func (s subject) trials(name, owner string) []trial {
 	fencing := scripts.Fencing{Least: 1, TTL: ttl}
 	share := scripts.Share(s.Key, value, ttl)
 	share.Bare = nil // It would hide that the key of waiting writers is forbidden.
+
 	f := &s.Failed
 	return []trial{
 		{firstFailure(&f.Scripts), scripts.Acquire(keys, value, ttl, scripts.Fencing{})},
@@ -68,6 +69,7 @@ func try(ctx context.Context, set *node.Set, subjects []subject, name string, se
 	for i, s := range subjects {
 		trials[i] = s.trials(name, set.Lock.Owner)
 	}
+
 	for step := range trials[0] {
 		requests := make([]Request, len(subjects))
 		for i, s := range subjects {
@@ -77,6 +79,7 @@ func try(ctx context.Context, set *node.Set, subjects []subject, name string, se
 		if err != nil {
 			return err
 		}
+
 		for i, s := range subjects {
 			trials[i][step].note(results[i])
 			s.TriedAt = cmp.Or(s.TriedAt, set.Clock.Elapsed())
