@@ -62,8 +62,10 @@ func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts
 	if err != nil {
 		return nil, err
 	}
+
 	// An election must end during a guard's pause, so that IsLeader can report the pause.
 	s.lockOptions = append(s.lockOptions, redlock.WithWaitForGuard(false), compat.WithLeastTTL(minHold), redlock.WithOutageTolerance(s.wait()))
+
 	ctx, stop := context.WithCancel(context.Background())
 	e := &Elector{
 		settings: s, name: name, stop: stop,
@@ -85,6 +87,7 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	err := e.admit(due)
 	if err != nil && !errors.Is(err, redlock.ErrTaken) {
 		e.settings.logger.ErrorContext(ctx, "job skipped: no leader is known", "name", e.name, "reason", err)
@@ -107,6 +110,7 @@ func (e *Elector) Close() error {
 func (e *Elector) campaign(ctx context.Context) {
 	defer close(e.stopped)
 	defer e.set(nil, redlock.ErrClosed)
+
 	s := &e.settings
 	for {
 		err := s.locker.DoWith(ctx, e.elect, e.lead)
@@ -114,6 +118,7 @@ func (e *Elector) campaign(ctx context.Context) {
 		if err == nil || ctx.Err() != nil || errors.Is(err, redlock.ErrClosed) {
 			return
 		}
+
 		e.set(nil, err)
 		select {
 		case <-time.After(s.wait() / 2):
@@ -144,6 +149,7 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 	s := &e.settings
 	e.set(term, nil)
 	e.warnOfSkippedRun()
+
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -153,11 +159,13 @@ func (e *Elector) lead(ctx context.Context, term *redlock.Lock) error {
 			}
 		}
 	}
+
 	loss := term.Err()
 	lastRun := e.set(nil, cmp.Or(loss, redlock.ErrClosed))
 	if loss != nil {
 		s.logger.Error("leadership lost: running jobs go on, and another replica may start them too", "name", e.name, "reason", loss)
 	}
+
 	// The keys of a lock that has ended, as after WithMaxHold, may still keep others out.
 	time.Sleep(time.Until(lastRun.Add(s.minHold)))
 	// The release of a job's lock would leave the keys for as long as other instances retry.
@@ -174,6 +182,7 @@ func (e *Elector) warnOfSkippedRun() {
 	e.mu.Lock()
 	skipped := e.lastSkip
 	e.mu.Unlock()
+
 	s := &e.settings
 	switch early := s.minHold - time.Since(skipped); {
 	case early > s.minHold/2: // The clocks differ by no more than that.
@@ -205,13 +214,16 @@ func (e *Elector) admit(due time.Time) error {
 		e.lastSkip = due
 	}
 	e.mu.Unlock()
+
 	if term == nil {
 		return refusal
 	}
+
 	select {
 	case e.admitted <- struct{}{}:
 	default: // An earlier signal is pending, and covers this run too.
 	}
+
 	// The lock checks its deadline, which the campaign may not have noticed yet in a process that
 	// was paused. This can call an observer, so the mutex must be free.
 	return term.Err()

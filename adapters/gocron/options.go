@@ -56,6 +56,7 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		}
 		o(&s)
 	}
+
 	switch {
 	case locker == nil:
 		return s, configError("the redlock.Locker is nil")
@@ -64,10 +65,12 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 	case minHold < shortestHold:
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
 	}
+
 	// The check below would speak of a window and a wait, which the caller has not chosen.
 	if err := compat.CheckMinHold(locker, minHold); err != nil && !compat.HasLongWindow(locker, s.lockOptions) {
 		return s, fmt.Errorf("redlockgocron: minimum hold of %v: %w; NewLocker also accepts it with redlock.WithLongWindow", minHold, err)
 	}
+
 	// Several retries must fit into the wait, which can be as short as the default retry delay.
 	s.lockOptions = slices.Concat([]redlock.LockOption{redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}, s.lockOptions, []redlock.LockOption{
 		redlock.WithMinHold(0), redlock.WithMaxWait(s.wait()), redlock.WithMaxAttempts(0), redlock.WithAutoRenew(true),

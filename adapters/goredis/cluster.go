@@ -32,11 +32,13 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 	case len(c.Addrs) == 0:
 		return pool.Config{}, errors.New("a cluster client without addresses")
 	}
+
 	members := &members{cluster: c, access: map[string]compat.Access{}}
 	seed, err := members.options(c.Addrs[0])
 	if err != nil {
 		return pool.Config{}, err
 	}
+
 	node, spares := config(seed, c.Addrs[0], number), url.Values{}
 	for _, addr := range c.Addrs[1:] {
 		spares.Add("addr", withHost(addr))
@@ -44,6 +46,7 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 	if len(spares) > 0 {
 		node.Address += "?" + spares.Encode()
 	}
+
 	if members.differ() {
 		compat.SetAccess(&node, members.accessTo)
 	}
@@ -83,6 +86,7 @@ func (m *members) options(addr string) (*redis.Options, error) {
 	if !m.differ() {
 		return o, nil
 	}
+
 	// A function that returns the same client twice shares it with the program, so it must stay open.
 	second := *o
 	client, again := c.NewClient(o), c.NewClient(&second)
@@ -102,6 +106,7 @@ func (m *members) accessTo(endpoint string) compat.Access {
 	if known {
 		return access
 	}
+
 	o, err := m.options(m.asListed(endpoint))
 	if err != nil {
 		return compat.Access{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, err }}
@@ -109,6 +114,7 @@ func (m *members) accessTo(endpoint string) compat.Access {
 	member := pool.Config{Dial: dialer(o, endpoint)}
 	setCredentials(&member, o)
 	access = accessOf(&member, o)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.access) >= maxMembers {

@@ -76,10 +76,12 @@ func (s *subscription) credentials(ctx context.Context) (user, password string, 
 	s.begun++
 	number, before := s.begun, s.renewed
 	s.mu.Unlock()
+
 	now, end, err := s.subscribe(ctx)
 	if err != nil {
 		return "", "", err
 	}
+
 	s.mu.Lock()
 	if number > s.current {
 		s.current, s.end, end = number, end, s.end
@@ -88,6 +90,7 @@ func (s *subscription) credentials(ctx context.Context) (user, password string, 
 		}
 	}
 	s.mu.Unlock()
+
 	if end != nil {
 		_ = end() // The other subscription goes on, so a failure does no harm.
 	}

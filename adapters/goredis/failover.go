@@ -35,6 +35,7 @@ func NewFailoverClient(options *redis.FailoverOptions) redis.UniversalClient {
 	if options == nil {
 		panic("goredis: NewFailoverClient with nil options")
 	}
+
 	c := &failoverClient{options: *options}
 	c.options.SentinelAddrs = slices.Clone(options.SentinelAddrs)
 	if options.RouteByLatency || options.RouteRandomly {
@@ -72,6 +73,7 @@ func failoverNode(f *redis.FailoverOptions) (pool.Config, error) {
 	if err != nil {
 		return pool.Config{}, err
 	}
+
 	master := masterOptions(f, listed)
 	node := pool.Config{Dial: dialer(master, ""), MaxLifetime: f.ConnMaxLifetime}
 	if f.Dialer == nil { // A Dialer does its own TLS.
@@ -79,6 +81,7 @@ func failoverNode(f *redis.FailoverOptions) (pool.Config, error) {
 	}
 	setCredentials(&node, master)
 	node.Address = sentinelURL(f, listed, &node)
+
 	allowEmptyPassword(&node, master)
 	if newerOption[bool](f, "SentinelAuthEmptyPassword") {
 		compat.SetSentinelAccess(&node, compat.Access{
@@ -109,6 +112,7 @@ func masterOptions(f *redis.FailoverOptions, listed map[string]string) *redis.Op
 	if dial == nil {
 		dial = defaultDialer(f.DialTimeout, nil)
 	}
+
 	o := &redis.Options{
 		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if spelling, ok := listed[addr]; ok {
@@ -134,10 +138,12 @@ func sentinelURL(f *redis.FailoverOptions, listed map[string]string, node *pool.
 	if f.Password != "" && node.Credentials == nil {
 		login = url.UserPassword(f.Username, f.Password).String() + "@"
 	}
+
 	if f.SentinelPassword != "" {
 		query.Set("sentinel_username", f.SentinelUsername)
 		query.Set("sentinel_password", f.SentinelPassword)
 	}
+
 	hosts := strings.ReplaceAll(strings.Join(slices.Sorted(maps.Keys(listed)), ","), "%", "%25")
 	return fmt.Sprintf("%s+sentinel://%s%s/%s/%d?%s", scheme, login, hosts, url.PathEscape(f.MasterName), f.DB, query.Encode())
 }

@@ -27,6 +27,7 @@ func patient(dial pool.DialFunc) pool.DialFunc {
 			return dial(ctx, network, addr)
 		}
 		defer running.Store(false)
+
 		longer, cancel := context.WithTimeout(context.WithoutCancel(ctx), patientDialTimeout)
 		defer cancel()
 		defer context.AfterFunc(ctx, func() {

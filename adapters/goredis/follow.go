@@ -26,6 +26,7 @@ func follow(client *redis.Client) pool.MovedFunc {
 	if o := client.Options(); min(o.ReadTimeout, o.WriteTimeout) >= 0 && (o.ReadTimeout == 0 || o.ReadTimeout > followTimeout) {
 		client = client.WithTimeout(followTimeout)
 	}
+
 	return rationed(client, func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
 		switch {
 		case server.Server != 0:
@@ -55,15 +56,18 @@ func rationed(client *redis.Client, ask pool.MovedFunc) pool.MovedFunc {
 	if timeout := client.Options().ReadTimeout; timeout > 0 && timeout <= followTimeout {
 		return ask
 	}
+
 	return func(ctx context.Context, server pool.Identity, remote net.Addr) bool {
 		due, answered := context.WithTimeout(context.WithoutCancel(ctx), followTimeout)
 		defer answered()
+
 		for q := (question{client, server.RunID, 0}); q.repetition <= min(1, client.Options().PoolSize/8); {
 			open, found := openQuestions.LoadOrStore(q, due)
 			if !found {
 				defer openQuestions.Delete(q)
 				return ask(ctx, server, remote)
 			}
+
 			<-open.(context.Context).Done()
 			if still, _ := openQuestions.Load(q); still == open {
 				q.repetition++

@@ -98,17 +98,20 @@ func Node(client redis.UniversalClient, number int) (pool.Config, error) {
 func config(o *redis.Options, addr string, number int) pool.Config {
 	node := pool.Config{MaxLifetime: o.ConnMaxLifetime}
 	setCredentials(&node, o)
+
 	u := address(o, addr, number)
 	if o.Password != "" && node.Credentials == nil {
 		u.User = url.UserPassword(o.Username, o.Password)
 	}
 	node.Address = u.String()
+
 	own, _ := pool.ParseAddress(node.Address) // the Locker reports the error
 	node.Dial = dialer(o, own.Endpoint)
 	if addr == failoverAddr {
 		node.Dial = patient(node.Dial)
 		compat.SetTarget(&node, o) // Each client has its own options, and the dialer keeps them reachable.
 	}
+
 	allowEmptyPassword(&node, o)
 	return node
 }

@@ -102,6 +102,7 @@ func (l *labels) of(names []string) []attribute.KeyValue {
 	if l.label == nil || len(names) == 0 {
 		return nil
 	}
+
 	value := l.label(names[0])
 	for _, name := range names[1:] {
 		if l.label(name) != value {
@@ -109,6 +110,7 @@ func (l *labels) of(names []string) []attribute.KeyValue {
 			break
 		}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.seen[value] && len(l.seen) >= maxLabels {

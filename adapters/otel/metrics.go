@@ -59,6 +59,7 @@ func newMetrics(meter metric.Meter, own attribute.KeyValue, label func(string) s
 		errs = append(errs, err)
 		return g
 	}
+
 	// Exported to Prometheus, most of these metrics get the name of one in adapters/prometheus. Their
 	// descriptions must be equal, because a registry fails the scrape if a name has two help texts.
 	m := &metrics{
@@ -83,6 +84,7 @@ func newMetrics(meter metric.Meter, own attribute.KeyValue, label func(string) s
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+
 	registration, err := meter.RegisterCallback(m.collect, m.pending, m.up, m.quarantined)
 	if err != nil {
 		return nil, err
@@ -162,6 +164,7 @@ func (m *metrics) collect(_ context.Context, o metric.Observer) error {
 	if l := m.locker.Load(); l != nil {
 		o.ObserveInt64(m.pending, int64(l.CleanupsPending()), m.with(nil))
 	}
+
 	m.mu.Lock()
 	nodes := maps.Clone(m.nodes)
 	m.mu.Unlock()

@@ -37,6 +37,7 @@ func New(locker string, opts ...Option) (*Observer, error) {
 	if s.tracers == nil || s.meters == nil {
 		return nil, fmt.Errorf("redlockotel: a provider is nil; pass a noop provider instead: %w", redlock.ErrConfig)
 	}
+
 	own := keyLocker.String(text(strings.Clone(locker)))
 	m, err := newMetrics(s.meters.Meter(scope), own, s.label)
 	if err != nil {

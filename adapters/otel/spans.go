@@ -55,6 +55,7 @@ func (s *spans) observe(ctx context.Context, e redlock.Event) {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		return
 	}
+
 	now := time.Now()
 	switch e := e.(type) {
 	case redlock.AcquireDone:
@@ -92,17 +93,20 @@ func (s *spans) endHold(estimate span) span {
 	key := estimate.key()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	holds := s.held[key]
 	if len(holds) == 0 {
 		s.early[key]++
 		return estimate
 	}
+
 	nearest := 0
 	for i, h := range holds {
 		if h.start.Sub(estimate.start).Abs() < holds[nearest].start.Sub(estimate.start).Abs() {
 			nearest = i
 		}
 	}
+
 	hold := holds[nearest]
 	if s.held[key] = slices.Delete(holds, nearest, nearest+1); len(holds) == 1 {
 		delete(s.held, key)
@@ -115,6 +119,7 @@ func (s *spans) close() {
 	held := s.held
 	s.held = map[holdKey][]span{}
 	s.mu.Unlock()
+
 	for _, holds := range held {
 		for _, hold := range holds {
 			s.record("redlock.hold", hold, time.Now(), closed)
@@ -132,6 +137,7 @@ func (s *spans) record(name string, of span, end time.Time, r result, attrs ...a
 	if of.fencing != 0 {
 		attrs = append(attrs, keyFencingToken.Int64(int64(of.fencing)))
 	}
+
 	_, recorded := s.tracer.Start(of.parent, name, trace.WithTimestamp(of.start), trace.WithAttributes(attrs...))
 	if r.isFailure() {
 		// The error's text stays out, because it quotes servers and callbacks, which may repeat secrets.

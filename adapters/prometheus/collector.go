@@ -43,6 +43,7 @@ func New(locker string, opts ...Option) *Collector {
 	own := prometheus.Labels{"locker": text(strings.Clone(locker))}
 	c := &Collector{vectors: newVectors(own)}
 	c.nodes.init(own, &c.vectors)
+
 	for _, o := range opts {
 		o(c)
 	}
@@ -101,6 +102,7 @@ func (c *Collector) released(e redlock.ReleaseDone) {
 	s := c.names.get(e.Names)
 	result := upkeepOf(e.Err)
 	s.releases[result].Inc()
+
 	if e.Validity > 0 || errors.Is(e.Err, redlock.ErrClosed) { // otherwise its loss has been counted, with how long it was held
 		s.hold.Observe(e.Held.Seconds())
 	}
@@ -110,6 +112,7 @@ func (c *Collector) released(e redlock.ReleaseDone) {
 			s.losses[redlock.LossFoundAtRelease].Inc()
 		}
 	}
+
 	c.took[opRelease].Observe(e.Took.Seconds())
 	c.nodes.voted(e.Votes)
 }

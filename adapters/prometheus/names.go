@@ -77,6 +77,7 @@ func (n *names) get(locked []string) *series {
 	if s, ok := n.seen.Load(label); ok {
 		return s.(*series)
 	}
+
 	n.making.Lock()
 	defer n.making.Unlock()
 	if n.made >= maxLabels {
@@ -118,6 +119,7 @@ func (v *vectors) series(label string) *series {
 		losses:      make(map[redlock.LossReason]prometheus.Counter),
 		newerLosses: v.losses.MustCurryWith(prometheus.Labels{"name": label}),
 	}
+
 	for i, r := range results {
 		s.acquisitions[i] = v.acquisitions.WithLabelValues(label, r)
 		s.shared[i] = v.shared.WithLabelValues(label, r)

@@ -76,6 +76,7 @@ func (v *vectors) node(name string) *node {
 	for i := range n.votes {
 		n.votes[i] = v.votes.WithLabelValues(name, redlock.Vote(i).String())
 	}
+
 	n.errors = make(map[compat.FaultKind]prometheus.Counter)
 	for _, kind := range compat.FaultKinds() {
 		n.errors[kind] = v.errors.WithLabelValues(name, string(kind))
@@ -180,6 +181,7 @@ func (n *nodes) collect(ch chan<- prometheus.Metric, tracked *redlock.Locker) {
 	gauge := func(desc *prometheus.Desc, value int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), labels...)
 	}
+
 	at, able := n.now(), make(map[string]bool)
 	for key, value := range n.seen.Range {
 		name, node := key.(string), value.(*node)
@@ -191,6 +193,7 @@ func (n *nodes) collect(ch chan<- prometheus.Metric, tracked *redlock.Locker) {
 			able[name] = true
 		}
 	}
+
 	size := int(n.size.Load())
 	if size == 0 {
 		return

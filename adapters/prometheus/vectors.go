@@ -54,6 +54,7 @@ func newVectors(own prometheus.Labels) vectors {
 		v.all = append(v.all, vec)
 		return vec
 	}
+
 	v.acquisitions = counter("redlock_acquisitions_total", "Calls that acquire a lock, by result.", "name", "result")
 	v.shared = counter("redlock_shared_acquisitions_total", "The part of redlock_acquisitions_total that readers made.", "name", "result")
 	v.renewals = counter("redlock_renewals_total", "Renewals, by result.", "name", "result")

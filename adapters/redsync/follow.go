@@ -28,6 +28,7 @@ func following(p redis.Pool, number int, config pool.Config) pool.Config {
 	if err != nil {
 		return config // The Locker reports the error.
 	}
+
 	f := &follower{p, number, reach{config, address}}
 	if config.NextCredentials == nil { // A streaming provider would gain a subscription with each call.
 		config.Credentials = f.credentials
@@ -51,6 +52,7 @@ func (f *follower) current() (reach, error) {
 	if err != nil {
 		return reach{}, err
 	}
+
 	if now := (reach{config, address}); f.first.canBecome(now) {
 		return now, nil
 	}

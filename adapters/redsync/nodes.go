@@ -50,11 +50,13 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 	if p == nil {
 		return node{}, errors.New("nil pool: pass the result of a driver's NewPool, of NewAddressPool or of redis.Through")
 	}
+
 	var n node
 	d, ours := p.(delegator)
 	if ours {
 		n.identity = d.Delegate()
 	}
+
 	config, err := p.Node(number)
 	config.RestartGuard = 0 // does not count; see [redis.Pool]
 	switch {
@@ -78,6 +80,7 @@ func nodeOf(p redis.Pool, number int, opts []redlock.Option) (node, error) {
 	case !ours:
 		config = following(p, number, config)
 	}
+
 	n.config = config
 	return n, nil
 }
@@ -102,6 +105,7 @@ func redigoDialer(p redis.Pool, number int, r *relay.Relay) func(context.Context
 		if err != nil || conn == nil {
 			return nil, err
 		}
+
 		discard := sync.OnceFunc(func() { _ = conn.Close() }) // No lock has used it.
 		defer context.AfterFunc(ctx, discard)()
 		err = compat.SkipPending(conn)

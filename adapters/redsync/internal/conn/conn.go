@@ -51,6 +51,7 @@ func (c Conn) Eval(script *driver.Script, keysAndArgs ...any) (any, error) {
 		args = append(args, script.KeyCount)
 	}
 	args = append(args, keysAndArgs...)
+
 	reply, err := c.do("EVALSHA", args...)
 	if err != nil && strings.Contains(err.Error(), "NOSCRIPT ") { // A hook or a wrapper may have put text before it.
 		args[0] = script.Src

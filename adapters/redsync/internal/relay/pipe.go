@@ -32,6 +32,7 @@ func (p *pipe) Send(command string, args ...any) error {
 	if err := p.Err(); err != nil {
 		return err
 	}
+
 	c := &call{pipe: p, began: time.Now(), done: make(chan struct{})}
 	var refusal error = errUnsupported
 	if command == "EVAL" {
@@ -42,6 +43,7 @@ func (p *pipe) Send(command string, args ...any) error {
 		c.err = refusal
 		close(c.done)
 	}
+
 	select {
 	case p.sent <- c:
 		return nil
@@ -67,6 +69,7 @@ func (p *pipe) ReceiveWithTimeout(timeout time.Duration) (any, error) {
 	if timeout > 0 {
 		expired = time.After(timeout)
 	}
+
 	var c *call
 	select {
 	case c = <-p.sent:
@@ -75,6 +78,7 @@ func (p *pipe) ReceiveWithTimeout(timeout time.Duration) (any, error) {
 	case <-p.closed:
 		return nil, net.ErrClosed
 	}
+
 	select {
 	case <-c.done:
 		return c.reply, c.err

@@ -101,6 +101,7 @@ func (r *Relay) Await(ctx context.Context, name string) {
 		}
 	}
 	r.mu.Unlock()
+
 	for _, c := range running {
 		select {
 		case <-c.done:
@@ -122,6 +123,7 @@ func (r *Relay) start(c *call) error {
 		// Replies are delivered in order, so waiting would stall all other locks on the new pipe too.
 		return errStuck
 	}
+
 	r.running[c] = struct{}{}
 	if c.lane.token != "" { // A command without a token changes no lock.
 		r.last[c.lane] = c
@@ -138,8 +140,10 @@ func (r *Relay) run(c, previous *call) {
 		case <-r.ctx.Done():
 		}
 	}
+
 	reply, err := r.eval(c)
 	c.reply, c.err = redigoReply(reply), redigoError(err, c.lane.token)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.running, c)
@@ -154,6 +158,7 @@ func (r *Relay) eval(c *call) (reply any, err error) {
 			err = fmt.Errorf("the pool panicked: %v", cause)
 		}
 	}()
+
 	if r.ctx.Err() != nil {
 		return nil, errNotSent
 	}
@@ -167,6 +172,7 @@ func (r *Relay) eval(c *call) (reply any, err error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+
 	hash := fmt.Sprintf("%x", sha1.Sum([]byte(c.source))) //nolint:gosec // See the import.
 	return conn.Eval(redis.NewScript(c.keyCount, c.source, hash), c.keysAndArgs...)
 }
@@ -201,6 +207,7 @@ func redigoError(err error, token string) error {
 	if err = compat.WithoutSecrets(err); err == nil || len(token) < minSecret || !strings.Contains(err.Error(), token) {
 		return err
 	}
+
 	// A hook or a wrapper has added the command to the error.
 	if reply := redigo.Error(""); errors.As(err, &reply) {
 		return redigo.Error(strings.ReplaceAll(string(reply), token, "[token]"))

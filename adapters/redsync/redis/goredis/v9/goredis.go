@@ -95,11 +95,13 @@ func splitEval(args []any) (script string, keys []string, rest []any, ok bool) {
 	if len(args) < 2 {
 		return "", nil, nil, false
 	}
+
 	script, _ = args[0].(string)
 	count, ok := args[1].(int)
 	if rest = args[2:]; !ok || count < 0 || count > len(rest) {
 		return "", nil, nil, false
 	}
+
 	keys = make([]string, count)
 	for i := range keys {
 		if keys[i], ok = rest[i].(string); !ok {
