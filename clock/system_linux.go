@@ -67,6 +67,7 @@ func (s *system) look() *suspension {
 		if after, _ := s.read(); after-awake > moment {
 			continue // others had the processor meanwhile
 		}
+
 		seen := &suspension{ahead: wall - awake, total: max(boot-awake-s.before, s.seen.Load().total)}
 		s.seen.Store(seen)
 		return seen

@@ -70,6 +70,7 @@ func Of(err error) Fault {
 	if cause == nil {
 		return ofCause(err)
 	}
+
 	f := ofCause(cause)
 	f.Obstacle = true
 	f.Unverified = true
@@ -87,9 +88,11 @@ func ofCause(err error) Fault {
 	case errors.Is(err, slots.ErrSameCluster):
 		return Fault{Kind: cluster, Obstacle: true}
 	}
+
 	if f, ok := ofKnownReply(err); ok {
 		return f
 	}
+
 	switch {
 	case refusal.IsReply(err):
 		return ofReply(err)
@@ -144,6 +147,7 @@ func kindOfReply(meaning refusal.Kind, code string) Kind {
 	case "DENIED":
 		return denied
 	}
+
 	switch meaning {
 	case refusal.ReadOnly:
 		return readOnly

@@ -15,6 +15,7 @@ import (
 // command, or panics at it, since the handshake notices the replies that stay unread.
 func SkipPending(c redis.Conn) error {
 	defer func() { _ = recover() }()
+
 	pending, err := redis.DoWithTimeout(c, 0, "")
 	if LacksTimeouts(err) {
 		return err
@@ -22,6 +23,7 @@ func SkipPending(c redis.Conn) error {
 	if err != nil {
 		return c.Err()
 	}
+
 	replies, _ := pending.([]any)
 	for _, reply := range replies {
 		if refused, ok := reply.(redis.Error); ok {

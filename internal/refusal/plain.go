@@ -30,6 +30,7 @@ var scriptPosition = regexp.MustCompile(scriptSuffix)
 // address of the node, which the caller adds, but no other address.
 func Plain(err error, node string) string {
 	text := scriptPosition.ReplaceAllString(strings.TrimPrefix(err.Error(), node+": "), "")
+
 	var reply redis.Error
 	var network *net.OpError
 	switch kind := Of(err); {
@@ -44,6 +45,7 @@ func Plain(err error, node string) string {
 		if !found {
 			break
 		}
+
 		cause := network.Err.Error()
 		if call := (*os.SyscallError)(nil); errors.As(network.Err, &call) {
 			cause = call.Err.Error()

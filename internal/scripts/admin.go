@@ -60,6 +60,7 @@ func ParseInspect(reply any) (Inspected, error) {
 	if len(elements) != 4 && !stale {
 		return Inspected{}, unexpected(inspect, reply)
 	}
+
 	value, isText := elements[0].([]byte)
 	ttl, isTTL := parseTTL(elements[1])
 	fence, isFence := elements[2].(int64)
@@ -67,6 +68,7 @@ func ParseInspect(reply any) (Inspected, error) {
 	if !isText || !isFence || fence < 0 || fence >= maxFence || !isCount || waiters < 0 || waiters >= maxWaiters {
 		return Inspected{}, unexpected(inspect, reply)
 	}
+
 	key := Inspected{Fence: fence, Waiters: int(waiters), Stale: stale}
 	switch {
 	case isTTL:
@@ -120,6 +122,7 @@ func ParseReaders(reply any) (Readers, error) {
 	if len(elements) != 4 {
 		return Readers{}, unexpected(inspect, reply)
 	}
+
 	count, isCount := elements[0].(int64)
 	unlisted, isFlag := elements[1].(int64)
 	now, isTime := elements[2].(int64)
@@ -127,6 +130,7 @@ func ParseReaders(reply any) (Readers, error) {
 	if !isCount || count < 0 || count > math.MaxInt32 || !isFlag || !isTime || !isList || len(pairs)%2 != 0 {
 		return Readers{}, unexpected(inspect, reply)
 	}
+
 	readers := Readers{Count: int(count), TTLs: make(map[string]time.Duration), Unlisted: unlisted != 0}
 	for pair := range slices.Chunk(pairs, 2) {
 		token, isText := pair[0].([]byte)
@@ -187,6 +191,7 @@ func ParseScan(reply any) (cursor string, keys []string, err error) {
 	if _, err := strconv.ParseUint(string(next), 10, 64); err != nil || !isPage {
 		return "", nil, errScan
 	}
+
 	for _, element := range page {
 		key, ok := element.([]byte)
 		if !ok {
@@ -196,6 +201,7 @@ func ParseScan(reply any) (cursor string, keys []string, err error) {
 			keys = append(keys, string(key))
 		}
 	}
+
 	if string(next) == FirstPage {
 		return "", keys, nil
 	}

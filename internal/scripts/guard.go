@@ -25,12 +25,14 @@ func (g Guard) Protect(c *Call) *Call {
 	if c == nil || c.Effect == 0 && !c.renews() {
 		return c
 	}
+
 	p := *c
 	p.Bare = g.Protect(c.Bare)
 	keys, token, ttl, rest := c.Args[1:1+c.keys], c.Args[1+c.keys], c.Args[2+c.keys].(int64), c.Args[3+c.keys:]
 	if ttl > 0 {
 		ttl += milliseconds(g.Linger)
 	}
+
 	if !c.SetsKeys() {
 		// A key that only lingers cannot be prolonged: an old master may be about to drop its copy.
 		if len(rest) == 0 {
@@ -38,10 +40,12 @@ func (g Guard) Protect(c *Call) *Call {
 		}
 		rest, p.Size = append(slices.Clip(rest), milliseconds(g.Linger)), p.Size+2*argSize
 	}
+
 	if !c.MeetsPause() {
 		p.setArgs(keys, []any{token, ttl}, rest)
 		return &p
 	}
+
 	marker := g.marker()
 	if p.Script = c.Script.guarded; c.resumes {
 		p.Script = c.Script.resumed

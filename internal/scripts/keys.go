@@ -162,6 +162,7 @@ func (c *Call) WithPrefix(from, to string) *Call {
 	if c == nil || c.keys == 0 {
 		return c
 	}
+
 	renamed := *c
 	renamed.Args, renamed.Bare = slices.Clone(c.Args), c.Bare.WithPrefix(from, to)
 	for i := 1; i <= c.keys; i++ {
@@ -180,6 +181,7 @@ func withPrefix(key, from, to string) string {
 	if !isSideKey {
 		return to + strings.TrimPrefix(key, from)
 	}
+
 	kind, stem, _ := strings.Cut(rest, ":")
 	prefix, of := Reserved+kind+":", ofLock
 	if at := strings.LastIndex(stem, escapeMark); at >= 0 && prefix != counterPrefix {
@@ -198,6 +200,7 @@ func inSlot(key string) string {
 	if !found || !strings.HasPrefix(key, Reserved) || strings.HasPrefix(key, guardPrefix) {
 		return key
 	}
+
 	prefix, lock := key[:len(Reserved)+len(kind)+1], stem
 	if at := strings.LastIndex(stem, escapeMark); at >= 0 && prefix != counterPrefix {
 		lock = stem[:at]

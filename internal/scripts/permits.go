@@ -14,6 +14,7 @@ func ParseSurvey(reply any, keys int) ([]time.Duration, error) {
 	if !ok || len(elements) != keys {
 		return nil, unexpected(survey, reply)
 	}
+
 	all := make([]time.Duration, keys)
 	for i, element := range elements {
 		if left, held := parseTTL(element); held {
@@ -80,6 +81,7 @@ func ParseOffered(reply any) (Offered, error) {
 		}
 		numbers[i] = int(n)
 	}
+
 	if len(numbers) < 2 {
 		return Offered{}, unexpected(permits, reply)
 	}

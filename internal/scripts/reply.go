@@ -53,6 +53,7 @@ func parseRefusal(reply []any, keys int) (Acquired, error) {
 	if len(reply) < 4 {
 		return Acquired{}, unexpected(acquire, reply)
 	}
+
 	wait, isTTL := parseTTL(reply[0])
 	owner, isLabel := reply[1].([]byte)
 	foreign, shared, barred := reply[1] == nil, reply[1] == int64(1), reply[1] == int64(2)
@@ -61,6 +62,7 @@ func parseRefusal(reply []any, keys int) (Acquired, error) {
 	if !isTTL || !isLabel && !foreign && !shared && !barred || !isID || len(id) > idLength || !isHeld {
 		return Acquired{}, unexpected(acquire, reply)
 	}
+
 	refusal := Acquired{Wait: wait, ID: string(id), Foreign: foreign, Shared: shared, Barred: barred, Held: held}
 	if len(owner) >= 2 && owner[0] != 0 && owner[1] == '.' {
 		refusal.Mark, refusal.Owner = owner[0], string(owner[2:])
@@ -73,6 +75,7 @@ func parsePositions(elements []any, keys int) ([]int, bool) {
 	if len(elements) > keys {
 		return nil, false
 	}
+
 	positions := make([]int, len(elements))
 	for i, element := range elements {
 		position, ok := element.(int64)
@@ -128,6 +131,7 @@ func ParseRelease(reply any, keys int) (Released, error) {
 	if reply == int64(-1) {
 		return Released{Deferred: true}, nil
 	}
+
 	var released Released
 	count, right := reply, true
 	if r, ok := reply.([]any); ok && len(r) > 2 {
@@ -136,6 +140,7 @@ func ParseRelease(reply any, keys int) (Released, error) {
 		released.Called, right = parsePositions(r[2:], keys)
 		count, right = r[0], right && isTime
 	}
+
 	if n, ok := count.(int64); ok && right && n >= 0 && n <= int64(keys) {
 		released.Deleted = int(n)
 		return released, nil

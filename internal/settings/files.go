@@ -44,6 +44,7 @@ func fileReader(label, path string, limit int) func() ([]byte, error) {
 		}
 		return nil, fmt.Errorf("%s: cannot read the file: %w", label, failed.Err)
 	}
+
 	// Even Stat can block, so it belongs to the first read, which can be abandoned.
 	reader := sync.OnceValue(func() func() ([]byte, error) {
 		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
@@ -75,6 +76,7 @@ func reloading[T any](ctx context.Context, logs Logs, label string, load func() 
 	case err != nil:
 		return nil, err
 	}
+
 	var mu sync.Mutex // guards last
 	return func() T {
 		value, err := load()

@@ -38,6 +38,7 @@ func (r listReader) hints(l *List) (h poolhooks.Hints) {
 	if l.Node.Credentials == nil {
 		h.Login = r.loginHint(l)
 	}
+
 	if l.Node.TLS == nil {
 		h.ServerCertificate = fmt.Sprintf("see %s, %s and %s", r.labelOf(TLSCA), r.labelOf(TLSServerName), r.labelOf(TLSInsecure))
 		if cause := leftover(r.value(TLSServerName)); cause != nil {
@@ -59,9 +60,11 @@ func (r listReader) loginHint(l *List) string {
 	case l.hasPassword():
 		hint = "the password is that in " + r.labelOf(Nodes) + ", where variables are not expanded, and % must be written as %25"
 	}
+
 	if r.has(Password) && (r.value(PasswordFile) != "" || l.hasPassword()) {
 		hint += "; " + r.labelOf(Password) + " is ignored"
 	}
+
 	if r.value(User) != "" {
 		hint += "; " + r.labelOf(User) + " gives the user, just as literally"
 	} else if r.has(Password) && l.hasPassword() {

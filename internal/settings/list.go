@@ -83,12 +83,14 @@ func (s *Source) Preset(c *config.Locker) {
 func (s *Source) Lists(ctx context.Context, c *config.Locker, logs Logs) (current, previous *List, err error) {
 	s.warnOfMisspeltVariables(logs.Warnings)
 	s.warnOfMisreadPrefixes(logs.Warnings)
+
 	if err := s.MalformedForNodes(); err != nil {
 		return nil, nil, err
 	}
 	if err := s.contradiction(c); err != nil {
 		return nil, nil, err
 	}
+
 	current = &List{KeyPrefix: c.KeyPrefix, Node: c.Node}
 	if err := (listReader{Source: s, logs: logs}).complete(ctx, current); err != nil {
 		return nil, nil, err
@@ -96,6 +98,7 @@ func (s *Source) Lists(ctx context.Context, c *config.Locker, logs Logs) (curren
 	if previous, err = s.previousList(ctx, c, logs); err != nil {
 		return nil, nil, err
 	}
+
 	s.warnOfHalfAMove(logs.Warnings)
 	return current, previous, nil
 }
@@ -144,6 +147,7 @@ func (r listReader) labels() config.Labels {
 	if r.isMoving() {
 		pairs = append(pairs, nodes+": WithPrevious", nodes+" and "+previous, "WithPrevious", previous)
 	}
+
 	for _, g := range append(guardFields(new(pool.Config)), guardField{name: NodeTimeout, option: "WithNodeTimeout"}, guardField{name: TTL, option: "WithTTL"}) {
 		if name := r.name(g.name); r.Has(name) {
 			pairs = append(pairs, fmt.Sprintf("%s(%v)", g.option, r.Duration(name)), r.Spell(name, r.Duration(name)))
@@ -162,15 +166,18 @@ func (r listReader) complete(ctx context.Context, l *List) (err error) {
 			return fmt.Errorf("%s: longer than %d bytes", r.labelOf(setting), maxName)
 		}
 	}
+
 	if l.Addrs, err = r.addresses(); err != nil {
 		return err
 	}
 	if err := r.checkKeyPrefix(); err != nil {
 		return err
 	}
+
 	r.warnOfForeignNames(l)
 	l.labels = r.labels()
 	poolhooks.Of(&l.Node).Hints = r.hints(l)
+
 	if l.Node.Credentials == nil {
 		if l.Node.Credentials, err = r.credentials(ctx, l); err != nil {
 			return err
@@ -223,6 +230,7 @@ func (s *Source) orUseFlag(name string) string {
 func (r listReader) credentials(ctx context.Context, l *List) (pool.CredentialsFunc, error) {
 	user, hasOwn := r.value(User), l.hasPassword()
 	password := func() string { return r.value(Password) }
+
 	switch {
 	case r.value(PasswordFile) != "" && hasOwn:
 		return nil, fmt.Errorf("%s: an address has credentials, too; remove them, and name a user with %s", r.labelOf(PasswordFile), r.labelOf(User))
@@ -241,6 +249,7 @@ func (r listReader) credentials(ctx context.Context, l *List) (pool.CredentialsF
 	default:
 		return nil, nil
 	}
+
 	return func(context.Context) (string, string, error) { return strings.TrimSpace(user), password(), nil }, nil
 }
 

@@ -31,10 +31,12 @@ func (s *Source) ApplyTTL(c *config.Lock) error {
 	if err := s.Malformed(TTL); err != nil || !s.Has(TTL) {
 		return err
 	}
+
 	ttl := s.Duration(TTL).Truncate(time.Millisecond)
 	if ttl < config.MinTTL || ttl > clock.Longest {
 		return fmt.Errorf("%s: not between %v and %v", Variable(TTL), config.MinTTL, clock.Longest)
 	}
+
 	c.TTL = ttl
 	c.Origins.TTL = config.FromVariable
 	return nil

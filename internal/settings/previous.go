@@ -28,6 +28,7 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 	if !s.isMoving() {
 		return nil, s.refuseCompanions()
 	}
+
 	// The error of Validate would lead users to remove the delay, and so take it from the previous list too.
 	if c.Node.FailoverGuard == 0 && c.Node.FailoverDelay != 0 {
 		meant := s.label(Previous + FailoverDelay)
@@ -37,6 +38,7 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 		return nil, fmt.Errorf("%s needs %s; if it is meant for the previous list, give it as %s, and set the current one to 0",
 			s.label(FailoverDelay), s.label(FailoverGuard), meant)
 	}
+
 	l := &List{KeyPrefix: c.KeyPrefix, Node: c.Node}
 	if s.GivesPrevious(KeyPrefix) {
 		l.KeyPrefix = s.Text(Previous + KeyPrefix)
@@ -49,12 +51,14 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 	if l.Node.FailoverGuard == 0 && !s.GivesPrevious(FailoverDelay) { // A list without the guard inherits no delay.
 		l.Node.FailoverDelay = 0
 	}
+
 	if slices.ContainsFunc([]string{User, Password, PasswordFile}, s.GivesPrevious) {
 		l.Node.Credentials = nil
 	}
 	if slices.ContainsFunc(ofTLS, s.GivesPrevious) {
 		l.Node.TLS = nil
 	}
+
 	if err := (listReader{s, true, logs}).complete(ctx, l); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.label(Previous+Nodes), err)
 	}
@@ -82,6 +86,7 @@ func (s *Source) warnOfHalfAMove(log *slog.Logger) {
 		}
 		return
 	}
+
 	if i := slices.IndexFunc(ofAList, s.GivesPrevious); i >= 0 {
 		log.Warn("ignoring a setting for a move, because there are no previous nodes; during a move, a lock can then have two holders; "+
 			"set REDLOCK_PREVIOUS_NODES even if the nodes stay the same, or else remove the setting", "variable", Variable(Previous+ofAList[i]))

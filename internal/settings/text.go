@@ -22,6 +22,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
+
 	malformed := errors.New("want a duration such as 30s or 1h30m; the units are ms, s, m, h and d")
 	if text == "" { // Most settings are missing, and must not cost a regular expression.
 		return 0, malformed
@@ -29,6 +30,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if IsBareNumber(text) {
 		return 0, fmt.Errorf("missing unit: write %.20ss for seconds, or %.20sms for milliseconds", text, text)
 	}
+
 	parts := regexp.MustCompile(`^(\d*\.?\d+)d(\d.*)?$`).FindStringSubmatch(text)
 	if parts == nil {
 		return 0, malformed
@@ -86,6 +88,7 @@ func WithinTypos(a, b string, n int) bool {
 	case n == 0:
 		return false
 	}
+
 	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
 	return WithinTypos(a[1:], b, n-1) || WithinTypos(a, b[1:], n-1) || WithinTypos(a[1:], b[1:], n-1) ||
 		swapped && WithinTypos(a[2:], b[2:], n-1)

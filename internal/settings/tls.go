@@ -27,8 +27,10 @@ func (r listReader) tlsConfig(ctx context.Context) (*tls.Config, error) {
 	case key != "" && cert == "":
 		return nil, fmt.Errorf("%s needs %s", r.labelOf(TLSKey), r.labelOf(TLSCert))
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 	config.InsecureSkipVerify = insecure
+
 	if ca != "" {
 		roots, err := reloading(ctx, r.logs, r.labelOf(TLSCA), r.rootsLoader())
 		if err != nil {
@@ -39,6 +41,7 @@ func (r listReader) tlsConfig(ctx context.Context) (*tls.Config, error) {
 			return verifyServer(s.PeerCertificates, cmp.Or(name, s.ServerName), roots())
 		}
 	}
+
 	if cert != "" {
 		current, err := reloading(ctx, r.logs, r.labelOf(TLSCert)+" and "+r.labelOf(TLSKey), r.keyPairLoader())
 		if err != nil {
@@ -51,6 +54,7 @@ func (r listReader) tlsConfig(ctx context.Context) (*tls.Config, error) {
 			return new(tls.Certificate), nil // The server may accept a client without one.
 		}
 	}
+
 	return config, nil
 }
 
@@ -59,6 +63,7 @@ func verifyServer(chain []*x509.Certificate, name string, roots *x509.CertPool) 
 	if name == "" || len(chain) == 0 {
 		return errors.New("no server name or no certificate to verify")
 	}
+
 	opts := x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, cert := range chain[1:] {
 		opts.Intermediates.AddCert(cert)
@@ -77,6 +82,7 @@ func (r listReader) rootsLoader() func() (*x509.CertPool, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		roots := x509.NewCertPool()
 		if cert, err := x509.ParseCertificate(data); err == nil {
 			roots.AddCert(cert)
@@ -96,6 +102,7 @@ func (r listReader) keyPairLoader() func() (*tls.Certificate, error) {
 	if keyPath != "" {
 		readKey = fileReader(keyLabel, keyPath, maxTLSFile)
 	}
+
 	return func() (*tls.Certificate, error) {
 		cert, err := readCert()
 		if err != nil {
@@ -105,6 +112,7 @@ func (r listReader) keyPairLoader() func() (*tls.Certificate, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		key = cleanPEM(key)
 		pair, err := tls.X509KeyPair(cleanPEM(cert), key)
 		switch {

@@ -21,6 +21,7 @@ func (s *Source) warnOfMisspeltVariables(log *slog.Logger) {
 		setting, ofPrevious := strings.CutPrefix(flag, Previous)
 		return s.Has(flag) || ofPrevious && s.GivesPrevious(setting)
 	}
+
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		flags := meantBy(name)
@@ -30,6 +31,7 @@ func (s *Source) warnOfMisspeltVariables(log *slog.Logger) {
 		if len(flags) == 0 || slices.ContainsFunc(flags, given) {
 			continue
 		}
+
 		meant := make([]string, len(flags))
 		for i, flag := range flags {
 			meant[i] = Variable(flag)
@@ -49,6 +51,7 @@ func (r listReader) warnOfForeignNames(l *List) {
 		if value = TrimStray(value); !isOurs || value == "" || meantBy(name) != nil {
 			continue
 		}
+
 		warn := func(remedy string) { r.logs.Warnings.Warn("ignoring a variable; "+remedy, "variable", name) }
 		switch strings.NewReplacer("REDIS_", "", "USE_", "", "ENABLE_", "", "_ENABLED", "").Replace(subject) {
 		case "DB", "DATABASE":
@@ -77,6 +80,7 @@ func (s *Source) warnOfMisreadPrefixes(log *slog.Logger) {
 		if s.isFlag(flag) {
 			source = slog.String("flag", "--"+flag)
 		}
+
 		// The value is not shown, because another assignment on its line may be a password.
 		const effect = ", so a client with the intended prefix can hold the same lock"
 		switch {
@@ -101,6 +105,7 @@ func meantBy(name string) []string {
 	if i := slices.IndexFunc(all, func(flag string) bool { return Variable(flag) == name }); i >= 0 {
 		return all[i : i+1]
 	}
+
 	if len(words) > 0 && words[0] == "EXPORT" { // Environment files keep a shell's keyword as part of the name.
 		words = words[1:]
 	}
@@ -109,6 +114,7 @@ func meantBy(name string) []string {
 	for i, word := range words {
 		words[i] = cmp.Or(synonyms[word], word)
 	}
+
 	isOurs := len(words) > 1 && words[0]+"_" == VariablePrefix && !slices.Contains(exported, strings.Join(words, "_"))
 	var misspelt, reworded, related []string
 	for _, flag := range all {
@@ -126,6 +132,7 @@ func meantBy(name string) []string {
 			related = append(related, flag)
 		}
 	}
+
 	switch {
 	case misspelt != nil:
 		return misspelt

@@ -54,6 +54,7 @@ func ParseMap(reply any, from string) (Map, error) {
 	if !ok {
 		return Map{}, errMalformed
 	}
+
 	var m Map
 	covered := int64(0)
 	for _, entry := range entries {
@@ -61,11 +62,13 @@ func ParseMap(reply any, from string) (Map, error) {
 		if len(fields) < 3 {
 			return Map{}, errMalformed
 		}
+
 		first, isFirst := fields[0].(int64)
 		last, isLast := fields[1].(int64)
 		if covered += last - first + 1; !isFirst || !isLast || first < 0 || last < first || last >= Count || covered > Count {
 			return Map{}, errMalformed
 		}
+
 		r := Range{First: int(first), Last: int(last)}
 		for _, field := range fields[2:] {
 			member, ok := parseMember(field, from)
@@ -86,6 +89,7 @@ func parseMember(reply any, from string) (m Member, ok bool) {
 	if len(fields) < 2 {
 		return Member{}, false
 	}
+
 	host, _ := fields[0].([]byte)
 	port, isPort := fields[1].(int64)
 	if len(fields) > 2 {
@@ -95,6 +99,7 @@ func parseMember(reply any, from string) (m Member, ok bool) {
 	if len(fields) > 3 {
 		m.Alias = parseAlias(fields[3])
 	}
+
 	m.Endpoint, ok = endpoint(string(host), port, from)
 	return m, ok && isPort
 }
@@ -121,6 +126,7 @@ func endpoint(host string, port int64, from string) (_ string, ok bool) {
 	if port == 0 {
 		port, _ = strconv.ParseInt(fromPort, 10, 32)
 	}
+
 	ok = host != "" && host != "?" && port > 0 && port <= math.MaxUint16
 	return net.JoinHostPort(strings.ToLower(strings.Trim(host, "[]")), strconv.FormatInt(port, 10)), ok
 }

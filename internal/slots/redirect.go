@@ -11,6 +11,7 @@ func ParseRedirect(text, from string) (to string, ok bool) {
 	if len(fields) != 3 {
 		return "", false
 	}
+
 	colon := strings.LastIndexByte(fields[2], ':') // an IPv6 host has no brackets here
 	port, err := strconv.ParseInt(fields[2][colon+1:], 10, 32)
 	if err != nil {

@@ -34,8 +34,10 @@ func ParseRoster(text, from string) Roster {
 		if len(fields) < firstSlot || strings.Contains(fields[flags], "handshake") {
 			continue
 		}
+
 		e := Entry{Member: Member{ID: fields[id]}}
 		e.Epoch, _ = strconv.ParseUint(fields[epoch], 10, 64) // A server without epochs stays at 0.
+
 		set := strings.Split(fields[flags], ",")
 		if e.Failing = slices.Contains(set, "fail") || slices.Contains(set, "fail?"); slices.Contains(set, "slave") {
 			e.ReplicaOf = fields[master]
@@ -44,9 +46,11 @@ func ParseRoster(text, from string) Roster {
 		if strings.Contains(fields[flags], "myself") {
 			r.Self = e.ID
 		}
+
 		if !strings.Contains(fields[flags], "noaddr") {
 			e.Endpoint, e.Alias = parseAddress(fields[address], from)
 		}
+
 		for _, field := range fields[firstSlot:] {
 			if _, to, moving := strings.Cut(field, "->-"); moving {
 				e.Receivers = append(e.Receivers, strings.TrimSuffix(to, "]"))
@@ -54,6 +58,7 @@ func ParseRoster(text, from string) Roster {
 				e.Slots = append(e.Slots, owned)
 			}
 		}
+
 		r.Entries = append(r.Entries, e)
 	}
 	return r
@@ -68,6 +73,7 @@ func parseAddress(field, from string) (hostPort, hostname string) {
 	if err != nil || colon < 0 {
 		return "", ""
 	}
+
 	hostPort, ok := endpoint(field[:colon], port, from)
 	if !ok {
 		return "", ""

@@ -17,6 +17,7 @@ func Of(key string) int {
 	if tag := tagOf(key); tag != "" {
 		key = tag
 	}
+
 	var crc uint16
 	for i := range len(key) {
 		crc = crc<<8 ^ crcTable[byte(crc>>8)^key[i]]

@@ -57,6 +57,7 @@ func (g *Group[T]) Running() bool { return g.running > 0 }
 func (g *Group[T]) Await(d time.Duration) (none T, err error) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
+
 	for err = ErrPending; g.Running(); {
 		select {
 		case r := <-g.results:
@@ -89,6 +90,7 @@ func (g *Group[T]) Close() {
 func Race[C, T any](ctx context.Context, candidates []C, headStart time.Duration, discard func(T), try func(context.Context, C) (T, error)) (none T, failures []error) {
 	group, errs := New(ctx, discard), make([]error, len(candidates))
 	defer group.Close()
+
 	for i := 0; i < len(candidates) || group.Running(); i++ {
 		if i < len(candidates) {
 			group.Start(func(ctx context.Context) (value T, _ error) {

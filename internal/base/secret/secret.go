@@ -57,6 +57,7 @@ func Cleaned(err error) error {
 	if err == nil {
 		return nil // the usual case, and errors.As would allocate
 	}
+
 	const unknown = "unknown command "
 	text := err.Error()
 	var (
@@ -66,6 +67,7 @@ func Cleaned(err error) error {
 	if errors.As(err, &reply) { // go-redis has another type
 		text = string(reply)
 	}
+
 	before, after, found := strings.Cut(text, unknown)
 	switch {
 	case found:
@@ -86,6 +88,7 @@ func withoutAssignmentInPath(err error) error {
 	if !ok || WithoutAssignment(socket.String()) == socket.String() {
 		return err
 	}
+
 	cleaned := *failed
 	cleaned.Addr = &net.UnixAddr{Net: socket.Net, Name: WithoutAssignment(socket.Name)}
 	return &cleaned

@@ -44,9 +44,11 @@ func Run(script *scripts.Script, keys, args []string, do func(command []string) 
 		v.state.SetTop(0)
 		idle.Put(v)
 	}()
+
 	v.state.G.Global.RawSetString("KEYS", v.list(keys))
 	v.state.G.Global.RawSetString("ARGV", v.list(args))
 	v.state.Push(v.state.NewFunctionFromProto(compiled()[script.Index]))
+
 	if err := v.state.PCall(0, 1, nil); err != nil {
 		var raised *lua.ApiError
 		if errors.As(err, &raised) && raised.Object.Type() == lua.LTTable { // by redis.call
@@ -86,6 +88,7 @@ func newVM() *vm {
 		v.state.Push(v.state.NewFunction(open))
 		v.state.Call(0, 0)
 	}
+
 	v.state.SetGlobal("redis", v.state.SetFuncs(v.state.NewTable(), map[string]lua.LGFunction{
 		"call":  func(*lua.LState) int { return v.call(true) },
 		"pcall": func(*lua.LState) int { return v.call(false) },
@@ -98,6 +101,7 @@ func newVM() *vm {
 			return 1
 		},
 	}))
+
 	refuse := func(l *lua.LState) int {
 		l.RaiseError("the script uses the global variable %s", l.Get(2))
 		return 0
@@ -116,6 +120,7 @@ func (v *vm) call(raises bool) int {
 			v.command = append(v.command, v.state.CheckString(i+1))
 		}
 	}
+
 	reply := v.do(v.command)
 	if _, failed := reply.(redis.Error); failed && raises {
 		v.state.Error(v.toLua(reply), 0)
@@ -138,6 +143,7 @@ func (v *vm) toLua(reply any) lua.LValue {
 		table.RawSetString(name, lua.LString(text))
 		return table
 	}
+
 	switch reply := reply.(type) {
 	case int64:
 		return lua.LNumber(reply)

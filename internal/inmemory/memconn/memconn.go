@@ -166,6 +166,7 @@ func (s *stream) write(p []byte) (int, error) {
 		}
 		s.changed.Wait()
 	}
+
 	s.writing = true
 	defer func() {
 		s.writing = false
@@ -209,6 +210,7 @@ func (s *stream) closeReader() error {
 	if s.gone {
 		return net.ErrClosed
 	}
+
 	s.gone = true
 	s.buf = bytes.Buffer{} // nobody will read it
 	s.readBy.clearLocked()
@@ -270,12 +272,14 @@ func (s *stream) setLocked(d *deadline, t time.Time) {
 	if t.IsZero() {
 		return
 	}
+
 	left := time.Until(t)
 	if left <= 0 {
 		d.passed = true
 		s.changed.Broadcast()
 		return
 	}
+
 	// The timer says that the deadline passed, and no comparison of clocks
 	// does: a deadline without a monotonic reading would now and then be found
 	// to lie a little ahead by the very waiter that its timer woke, for good.
