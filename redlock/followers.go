@@ -4,9 +4,9 @@ import "context"
 
 // A follower is a context that is to end with something else: a lock, or Shutdown.
 type follower struct {
-	done   <-chan struct{} // set if it follows a lock
+	done   <-chan struct{} // done is set if the context follows a lock.
 	cancel context.CancelCauseFunc
-	index  int // in its set
+	index  int // index is the follower's position in its set.
 }
 
 // followers is a set, which its owner's mutex guards. Each call of Do joins two of them, and a map or

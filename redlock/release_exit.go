@@ -15,6 +15,7 @@ const deletionTimeout = 450 * time.Millisecond
 // exitWaits is what a Locker remembers of [Lock.awaitDeletions].
 type exitWaits struct {
 	released atomic.Bool // A release has waited before.
+
 	// giveUpAt maps a server's pool to the time at which all callers stop waiting for it, so that one which
 	// hangs costs them one deletionTimeout together. The entry goes when that server executes a command again.
 	giveUpAt sync.Map
@@ -57,7 +58,7 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	await(granted|inFlight, restTimeout) // A connection with a grant in flight is not idle, so this is enough for it.
 	await(granted, end-l.now())
 	if needsReply && ctx.Err() == nil {
-		r.excused = 0 // To be written is not enough.
+		r.excused = 0 // Track has excused the nodes that were written to, but now they must reply.
 		await(granted|inFlight, restTimeout)
 		l.exits.released.Store(true)
 	}
