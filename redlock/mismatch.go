@@ -10,11 +10,13 @@ import (
 	"github.com/redquorum/go-redlock/internal/token"
 )
 
-// A refusal describes the lock's holder. This file reports holders whose settings do not fit this Locker's.
+// A node that finds a key held describes the holder in its reply. This file reports holders whose
+// settings do not fit this Locker's.
 
 // compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
 func (k *Lock) compareLists(holder scripts.Acquired) {
 	l, mark := k.locker, token.MarkIn(holder.Mark)
+	// A key that never expires is no lock, but other data, which may look like a token by chance.
 	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
 		return
 	}

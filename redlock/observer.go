@@ -26,33 +26,33 @@ type Event any
 
 // Attempted is one attempt to acquire, at its end.
 type Attempted struct {
-	Names  []string      // of the lock, sorted
-	Took   time.Duration // from the reading of the clock to the outcome
-	Votes  []NodeError   // one for each node
-	Err    error         // nil if the attempt won, and a [QuorumError] otherwise
-	Shared bool          // the lock is a reader's
+	Names  []string      // Names has the lock's names, sorted.
+	Took   time.Duration // Took is the time from the reading of the clock to the outcome.
+	Votes  []NodeError   // Votes has one entry for each node.
+	Err    error         // Err is nil if the attempt won, and a [QuorumError] otherwise.
+	Shared bool          // Shared says that the lock is a reader's.
 }
 
 // AcquireDone is the end of a call that acquires or resumes a lock, with or without success. There is none for a call
 // that is refused at once: its context had ended, the Locker was closed, or an option makes no sense. A call for a
 // permit has one for each permit that it has tried.
 type AcquireDone struct {
-	Names        []string      // of the lock, sorted
-	Waited       time.Duration // how long the call took
-	Validity     time.Duration // what the lock has left
-	FencingToken uint64        // 0 without [WithFencing]
-	Err          error         // what the method returns; nil if the caller has the lock
-	Shared       bool          // the lock is a reader's
+	Names        []string      // Names has the lock's names, sorted.
+	Waited       time.Duration // Waited is how long the call took.
+	Validity     time.Duration // Validity is the time that the lock has left.
+	FencingToken uint64        // FencingToken is 0 without [WithFencing].
+	Err          error         // Err is what the method returns. It is nil if the caller has the lock.
+	Shared       bool          // Shared says that the lock is a reader's.
 }
 
 // RenewDone is a renewal, at its end, of a lock that has not been released.
 type RenewDone struct {
-	Names    []string      // of the lock, sorted
-	Took     time.Duration // from the reading of the clock to the outcome
-	Validity time.Duration // what the lock has left
+	Names    []string      // Names has the lock's names, sorted.
+	Took     time.Duration // Took is the time from the reading of the clock to the outcome.
+	Validity time.Duration // Validity is the time that the lock has left.
 	Votes    []NodeError
-	Err      error // nil if a quorum renewed
-	Shared   bool  // the lock is a reader's
+	Err      error // Err is nil if a quorum renewed the lock.
+	Shared   bool  // Shared says that the lock is a reader's.
 }
 
 // LossReason says how a lock was lost.
@@ -76,45 +76,45 @@ const (
 
 // Lost is a lock that ended before it was released.
 type Lost struct {
-	Names  []string // of the lock, sorted
+	Names  []string // Names has the lock's names, sorted.
 	Reason LossReason
-	Held   time.Duration // from the acquisition to its end
-	Err    error         // what the lock's Err returns, or Release if that found the loss
-	Shared bool          // the lock is a reader's
+	Held   time.Duration // Held is the time from the acquisition to the end of the lock.
+	Err    error         // Err is what [Lock.Err] returns, or Release if that found the loss.
+	Shared bool          // Shared says that the lock is a reader's.
 }
 
 // ReleaseDone reports the result of a lock's first Release. If the context of that call has ended
 // early, the event can come after Release has returned.
 type ReleaseDone struct {
-	Names    []string      // of the lock, sorted
-	Held     time.Duration // from the acquisition to the call
-	Validity time.Duration // what the lock had left at the call; 0 if it had ended before
+	Names    []string      // Names has the lock's names, sorted.
+	Held     time.Duration // Held is the time from the acquisition to the call of Release.
+	Validity time.Duration // Validity is what the lock had left at the call, or 0 if it had ended.
 	Took     time.Duration
 	Votes    []NodeError
-	Err      error // what Release returns
-	Shared   bool  // the lock is a reader's
+	Err      error // Err is what Release returns.
+	Shared   bool  // Shared says that the lock is a reader's.
 }
 
 // CleanedUp says that the clean-up of a lock has ended on a node where its release did not succeed at once.
 type CleanedUp struct {
-	Node    string        // its address
-	Took    time.Duration // since the first try
-	Deleted bool          // false: the keys end with their TTL
+	Node    string        // Node is the node's address.
+	Took    time.Duration // Took is the time since the first try.
+	Deleted bool          // If Deleted is false, the keys end with their TTL.
 }
 
 // NodeChanged is a change of a node's health. Events about nodes come in their order.
 type NodeChanged struct {
-	Node string // its address
+	Node string // Node is the node's address.
 	pool.Change
 }
 
-// NodesDiffer says that a node has refused a lock because of a holder whose list of nodes has another
-// length. The two clients do not exclude each other: see [WithPrevious]. There is one for each refusal,
-// also if the other nodes have granted the lock.
+// NodesDiffer says that a node has found a lock held by a client whose list of nodes has another
+// length. The two clients do not exclude each other: see [WithPrevious]. There is one event for each
+// such vote, also if the other nodes have granted the lock.
 type NodesDiffer struct {
-	Names        []string // of the lock, sorted
-	Owner        string   // the label of that holder
-	Ours, Theirs int      // the lengths of the lists
+	Names        []string // Names has the lock's names, sorted.
+	Owner        string   // Owner is the label of that holder.
+	Ours, Theirs int      // Ours and Theirs are the lengths of the two lists.
 }
 
 // notify calls the observers.

@@ -17,9 +17,9 @@ type Queue struct {
 	to     slog.Handler
 	writer sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // mu guards the fields below.
 	lines   []line
-	dropped int // since the last report of that
+	dropped int // dropped counts the lines that were dropped since the last report of that.
 	writing bool
 	closed  bool
 }

@@ -13,8 +13,10 @@ type Lock interface{ Names() []string }
 type binding struct {
 	done  <-chan struct{}
 	lock  Lock
-	outer *binding // the other locks that the context ends with
-	above *binding // the nearest binding among the context's ancestors, whether it counts or not
+	outer *binding // outer leads to the other locks that the context ends with.
+
+	// above is the nearest binding among the context's ancestors, whether it counts or not.
+	above *binding
 }
 
 type bindingKey struct{}

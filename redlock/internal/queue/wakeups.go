@@ -20,19 +20,19 @@ const unsubscribeAfter = 10 * time.Second
 // wakeups has a Locker's subscriptions, one for each server, and passes what arrives on them to
 // numbered listeners. A queue on a server knows a waiter by the process name and that number.
 type wakeups struct {
-	pollOnly string // our process name at a server that refuses subscriptions
+	pollOnly string // pollOnly is our process name at a server that refuses subscriptions.
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // mu guards the fields below.
 	servers   map[*pool.Pool]*subscription
 	listeners map[string]func(wakeup)
-	last      int         // the number of the newest listener
-	unused    *time.Timer // ends the subscriptions; nil until a listener has left
+	last      int         // last is the number of the newest listener.
+	unused    *time.Timer // unused ends the subscriptions. It is nil until a listener has left.
 }
 
 // subscription is the state of our subscription at one server.
 type subscription struct {
-	process string // our name at the server; "" while it is unknown
-	lost    bool   // the subscription has ended, or the server refuses it
+	process string // process is our name at the server, or "" while it is unknown.
+	lost    bool   // The subscription has ended, or the server refuses it.
 	cancel  context.CancelFunc
 }
 
@@ -40,10 +40,11 @@ type subscription struct {
 type wakeup struct {
 	// woken is set if a server has woken this listener. Otherwise a subscription at the node has
 	// begun or ended, so wake-ups and places in queues may have been lost.
-	woken    bool
+	woken bool
+
 	node     int
-	permit   int  // the permit of a semaphore that is free, or 0
-	admitted bool // the readers in the queue may enter
+	permit   int  // permit is the number of a semaphore's permit that is free, or 0.
+	admitted bool // The readers in the queue may enter.
 }
 
 func newWakeups() *wakeups {

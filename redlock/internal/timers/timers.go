@@ -17,19 +17,20 @@ import (
 // would time out, and their retries would take even more CPU.
 type Queue[T any] struct {
 	Clock clock.Clock
-	Do    func(T) // gets each item that is due, whose timer is then no longer set
+	Do    func(T) // Do gets each item that is due. The item's timer is then no longer set.
 
-	mu      sync.Mutex // guards what follows, and the timers; it may be taken under the mutex of an item
+	// mu guards the fields below, and the timers. It may be taken under the mutex of an item.
+	mu      sync.Mutex
 	entries entries[T]
-	wake    *time.Timer   // nil before its first use
-	wakeAt  time.Duration // when wake fires; 0 if it is not armed
-	working bool          // a goroutine is doing what is due, and will arm wake
+	wake    *time.Timer   // wake is nil before its first use.
+	wakeAt  time.Duration // wakeAt is when wake fires, or 0 if it is not armed.
+	working bool          // A goroutine is doing what is due, and will arm wake.
 }
 
 // A Timer is the entry of one item in a queue.
 type Timer[T any] struct {
 	Item     T
-	position int // one more than its index in the heap; 0 if it is not set
+	position int // position is one more than the timer's index in the heap, or 0 if it is not set.
 }
 
 const (
@@ -78,6 +79,7 @@ func (q *Queue[T]) armLocked(now time.Duration) {
 	if q.working || len(q.entries) == 0 {
 		return
 	}
+	// The time is at least 1, because a wakeAt of 0 means that wake is not armed.
 	next := max(min(q.entries[0].due, now+pollEvery), 1)
 	switch {
 	case q.wake == nil:
