@@ -26,7 +26,7 @@ func (s Set) Len() int { return bits.OnesCount16(uint16(s)) }
 
 // All yields the nodes in the set, for range.
 func (s Set) All(yield func(node int) bool) {
-	for ; s != 0; s &= s - 1 { // without its first node
+	for ; s != 0; s &= s - 1 { // Each step removes the first node from s.
 		if !yield(bits.TrailingZeros16(uint16(s))) {
 			return
 		}
@@ -156,5 +156,6 @@ func (l Lists) Conflicts(mark Mark) bool {
 			return false
 		}
 	}
+	// A mark that is not the length of a list, such as Mover, proves nothing.
 	return mark != Unmarked && theirs < MaxNodes
 }

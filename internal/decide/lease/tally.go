@@ -3,7 +3,7 @@ package lease
 // Tally counts the votes of Nodes nodes on one question. Those that have not voted are Outstanding.
 type Tally struct {
 	Nodes, Granted, Refused int
-	Failed                  int // did not answer, or with an error
+	Failed                  int // These nodes did not answer, or answered with an error.
 }
 
 // Quorum returns how many grants win.

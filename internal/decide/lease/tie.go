@@ -36,7 +36,7 @@ const (
 // A Rival is the value for which a node has refused an attempt.
 type Rival struct {
 	Node int
-	ID   string // equal for equal tokens, and for all readers
+	ID   string // ID is the same for equal tokens, and for all readers.
 	Mark Mark
 	Rank Rank
 }
@@ -69,12 +69,12 @@ type Tie struct {
 	Lists   Lists
 	Granted Set
 	Pending Set
-	Rivals  []Rival // one for each node that has refused
-	Prompt  Set     // the nodes that are worth waiting for, and asking again
-	Stale   bool    // the attempt has waited for a slow node since some of the refusals
+	Rivals  []Rival // There is one rival for each node that has found the keys taken.
+	Prompt  Set     // These nodes are worth waiting for, and asking again.
+	Stale   bool    // The attempt has waited for a slow node since it heard of some of the rivals.
 
-	round   int // how often the attempt has asked again
-	backoff int // how often it has done so since it last met a new rival
+	round   int // The attempt has asked again this many times.
+	backoff int // It has done so this many times since it last met a new rival.
 }
 
 // Follow says that t is the outcome of asking again after the last tie.
