@@ -32,10 +32,13 @@ func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) 
 		return err
 	}
 
+	// The view takes the map of a new connection only if it has none yet.
 	if len(before.Ranges) == 0 {
 		n.assignLocked()
 	}
-	if m := n.members[endpoint]; m != nil && m.Stat().State != pool.Up { // Otherwise this is a probe.
+
+	// If the pool is up, this connection is a probe, and says nothing about the one in use.
+	if m := n.members[endpoint]; m != nil && m.Stat().State != pool.Up {
 		m.shownAt, m.doubtful = now, false
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 // health merges the changes of a cluster's servers into those of one node, which has failed for as
 // long as any of its servers has.
 type health struct {
-	report func(pool.Change) // nil without a monitor
+	report func(pool.Change) // report is nil without a monitor.
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // mu guards the fields below.
 	failed    []*pool.Pool
-	last      pool.ChangeKind // Failed or Connected, which alternate
+	last      pool.ChangeKind // last alternates between Failed and Connected.
 	pending   []pool.Change
 	reporting bool
 }

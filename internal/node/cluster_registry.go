@@ -10,8 +10,10 @@ import (
 
 // ClusterRegistry keeps one cluster from voting as several nodes of a Locker. The zero value is ready to use.
 type ClusterRegistry struct {
-	mu    sync.Mutex
-	nodes map[*direct]map[string]bool // the ids of the members of each node that may vote
+	mu sync.Mutex
+
+	// nodes maps each node that may vote to the ids of its members.
+	nodes map[*direct]map[string]bool
 }
 
 // register returns an error if a server of the map belongs to another node.
@@ -19,6 +21,7 @@ func (c *ClusterRegistry) register(n *direct, m slots.Map) error {
 	ids := make(map[string]bool)
 	for _, r := range m.Ranges {
 		for _, member := range r.Members {
+			// Some services show an empty id or zeros, which must not make two clusters look alike.
 			ids[member.ID] = info.IsID(member.ID)
 		}
 	}

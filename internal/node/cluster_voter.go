@@ -14,7 +14,7 @@ import (
 // server's node id, so a vote is never credited to the wrong member.
 type voter struct {
 	*witness[rosterReply]
-	askedAt time.Duration // guarded by direct.mu
+	askedAt time.Duration // direct.mu guards this field.
 }
 
 // rosterReply is the answer of the server at an endpoint.
@@ -46,6 +46,9 @@ func (n *direct) connectVoter(ctx context.Context, endpoint string) (query func(
 		if kind := refusal.Of(err); err != nil && (kind == refusal.None || kind == refusal.LoggedOut) {
 			return rosterReply{}, err
 		}
-		return rosterReply{roster: slots.ParseRoster(text, endpoint), err: err}, nil // A new connection would be refused, too.
+
+		// Any other refusal is a part of the answer, so that the witness keeps its connection. A new
+		// one would get the same refusal.
+		return rosterReply{roster: slots.ParseRoster(text, endpoint), err: err}, nil
 	}, err
 }

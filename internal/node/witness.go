@@ -22,24 +22,27 @@ import (
 type witness[A any] struct {
 	witnessConfig[A]
 
-	ctx     context.Context // ends with dismiss, or with the node
+	ctx     context.Context // ctx ends with dismiss, or with the node.
 	dismiss context.CancelFunc
-	took    atomic.Int64 // how long the latest answer took on its connection
+	took    atomic.Int64 // The latest answer took this long on its connection, up to a limit.
 
-	mu      sync.Mutex       // guards what follows
-	askers  []func(A, error) // that wait for the next question
+	mu      sync.Mutex       // mu guards askers and serving.
+	askers  []func(A, error) // These wait for the answer to the next question.
 	serving bool
 
-	line *line[A] // nil without one; only serve uses it
+	// line is the open connection, or nil. Only the goroutine that runs serve uses it.
+	line *line[A]
 }
 
 type witnessConfig[A any] struct {
-	timeout time.Duration // the node timeout
+	timeout time.Duration // timeout is the node timeout.
 	clock   clock.Clock
-	spawn   func(func()) // starts a goroutine that the node waits for
+	spawn   func(func()) // spawn starts a goroutine that the node waits for.
+
 	// connect opens a connection that is closed when ctx ends, and returns how to ask on it. After an
 	// error of that function the connection is not used again.
 	connect func(ctx context.Context) (query func() (A, error), err error)
+
 	// prepare, unless it is nil, is called before each question, and may replace the line.
 	prepare func()
 }
@@ -123,6 +126,8 @@ func (w *witness[A]) question() (a answer[A], err error) {
 		attempts.Start(w.askOnNewLine)
 		a, err = attempts.Await(max(connpolicy.ConnectTimeouts*w.timeout, limit/maxLines))
 		if err != nil && !errors.Is(err, hedge.ErrPending) && attempts.Running() {
+			// An attempt has failed, but another may still answer. Without this pause, a server
+			// that rejects new connections would be dialled in a tight loop meanwhile.
 			a, err = attempts.Await(retryPause)
 		}
 
@@ -161,7 +166,7 @@ func (w *witness[A]) askOn(ctx context.Context, l *line[A]) (answer[A], error) {
 	began, stop := w.clock.Elapsed(), context.AfterFunc(ctx, l.hangUp)
 	said, err := l.query()
 	if !stop() {
-		err = pool.ErrTimeout
+		err = pool.ErrTimeout // ctx has ended and hangs up the line, even if that has answered.
 	}
 	if err != nil {
 		l.hangUp()
