@@ -16,7 +16,7 @@ import (
 
 // membership is what the latest connection has shown of the server's cluster.
 type membership struct {
-	slots *slots.Map // nil: the server belongs to no cluster
+	slots *slots.Map // slots is nil if the server belongs to no cluster.
 }
 
 // Cluster returns the slot map that the latest connection has shown, or nil if its server belongs to no
@@ -39,7 +39,7 @@ func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	wasClustered := last != nil && last.slots != nil
 	var s topology.Server
 	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
-		o.conn.AdmitSlotMaps(true)
+		o.conn.AdmitSlotMaps(true) // A slot map can exceed the usual limits on a reply.
 		if s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
 			return err
 		}

@@ -35,8 +35,11 @@ var stageTimeouts = [stages]error{
 
 // progress says what the running attempts to connect are waiting for, so that a timeout can name it.
 type progress struct {
-	inStage  [stages]atomic.Int32
-	endpoint atomic.Pointer[string] // that the newest is trying; nil while it locates the server
+	inStage [stages]atomic.Int32 // inStage counts the attempts that are in each stage.
+
+	// endpoint is the one that the newest attempt is trying. It is nil while that attempt locates
+	// the server.
+	endpoint atomic.Pointer[string]
 }
 
 // enter notes that an attempt is in a stage until it calls leave.

@@ -48,7 +48,8 @@ func (s *tlsSessions) abandonAfter(err error) bool {
 // tlsConfig returns the configuration for conn, with the name that its certificate must have.
 func (d *Dialer) tlsConfig(conn net.Conn, at arrival) *tls.Config {
 	config, server := d.config.TLS.Clone(), at.endpoint
-	if d.config.Address.MasterName != "" && d.config.Hooks.Locate == nil { // Dial has found the master.
+	if d.config.Address.MasterName != "" && d.config.Hooks.Locate == nil {
+		// The endpoint lists the Sentinels, and the configured dial function has found the master.
 		server = conn.RemoteAddr().String()
 	}
 	host, _, _ := net.SplitHostPort(server)

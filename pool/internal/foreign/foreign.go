@@ -26,9 +26,9 @@ const (
 // A Func stands for one of the program's functions. Each has its own limit of abandoned calls, so that
 // one which hangs does not keep the others from being called.
 type Func struct {
-	Purpose string // says in errors what the function does, as in "dialling"
+	Purpose string // Purpose says in errors what the function does, as in "dialling".
 
-	abandoned atomic.Int32 // counts the calls that still run although nobody waits for them
+	abandoned atomic.Int32 // abandoned counts the calls that still run although nobody waits for them.
 }
 
 // Call calls f on a goroutine of its own, and returns its result, or its panic as an error.
@@ -49,6 +49,7 @@ func Call[T any](ctx context.Context, fn *Func, f func() (T, error), discard fun
 	results, gaveUp := make(chan result), make(chan struct{})
 
 	go func() {
+		// This error stands if f calls runtime.Goexit, and so neither returns nor panics.
 		r := result{err: errors.New(fn.Purpose + " ended its goroutine")}
 		defer func() {
 			if cause := recover(); cause != nil {

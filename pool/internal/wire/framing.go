@@ -30,15 +30,15 @@ var errOversized = errors.New("reply larger than any that is expected here")
 // trusts lengths: it allocates a billion elements if a header says so, and recurses into
 // nested arrays until the stack overflows, from which no program recovers.
 type framing struct {
-	line  []byte            // the header line so far
-	skip  int               // bytes of a bulk string still to come, CRLF included
-	open  [maxDepth + 1]int // elements still to come, per nesting level
+	line  []byte            // line is the header line so far.
+	skip  int               // skip counts the bytes of a bulk string still to come, CRLF included.
+	open  [maxDepth + 1]int // open counts the elements still to come, for each nesting level.
 	depth int
 
-	cluster bool // the higher limits apply
+	cluster bool // The higher limits apply.
 
-	elements, bytes int // of the current reply, by the headers so far
-	replies         int // that are complete
+	elements, bytes int // These are the totals of the current reply, by its headers so far.
+	replies         int // replies counts the replies that are complete.
 }
 
 func (f *framing) betweenReplies() bool { return len(f.line) == 0 && f.skip == 0 && f.depth == 0 }
