@@ -34,7 +34,7 @@ func (k *Lock) awaitDeletions(ctx context.Context) {
 	l, r := k.locker, k.release
 	// A Locker's first release needs a reply, because a server may refuse it until its side keys have a hash tag.
 	needsReply := k.ended != nil && !l.exits.released.Load()
-	if r == nil || r.isCompleteLocked() && !needsReply {
+	if r == nil || (r.isCompleteLocked() && !needsReply) {
 		return
 	}
 
