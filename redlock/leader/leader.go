@@ -99,7 +99,8 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 			pause = usualPause
 		}
 
-		if err = cmp.Or(failed, err); err != nil {
+		err = cmp.Or(failed, err)
+		if err != nil {
 			c.log(err)
 		}
 		select {

@@ -76,7 +76,8 @@ func newCluster(n int, piped bool) (*Cluster, error) {
 			node.piped = true
 		}
 		var err error
-		if node.db, err = newDB(); err == nil {
+		node.db, err = newDB()
+		if err == nil {
 			err = node.start(time.Now().Add(-firstUptime))
 		}
 		if err != nil {

@@ -51,7 +51,8 @@ func (q *Queue) add(l line) {
 	case len(q.lines) >= Size:
 		q.dropped++
 	default:
-		if q.lines = append(q.lines, l); !q.writing {
+		q.lines = append(q.lines, l)
+		if !q.writing {
 			q.writing = true
 			q.writer.Go(q.write)
 		}

@@ -105,7 +105,8 @@ func (q *Queue[T]) work() {
 	for done := 1; len(q.entries) > 0 && q.entries[0].due <= now; done++ {
 		t := heap.Pop(&q.entries).(*Timer[T])
 		q.mu.Unlock()
-		if q.Do(t.Item); done%batch == 0 {
+		q.Do(t.Item)
+		if done%batch == 0 {
 			runtime.Gosched()
 		}
 		now = q.Clock.Elapsed()
