@@ -40,12 +40,13 @@ func (d *Dialer) readSlotMap(ctx context.Context, o *opening) (err error) {
 	var s topology.Server
 	if o.cluster || wasClustered || d.config.Member || refusal.Of(o.identity.Err) == refusal.Forbidden || d.config.Address.ClusterOnly() {
 		o.conn.AdmitSlotMaps(true) // A slot map can exceed the usual limits on a reply.
-		if s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint); err != nil {
+		s, err = poolhooks.AskCluster(o.do, d.config.Address.Endpoint)
+		if err != nil {
 			return err
 		}
 	}
 
-	o.cluster = o.cluster && !o.sharded || s.Clustered // Only a slot map shows a cluster behind a proxy.
+	o.cluster = (o.cluster && !o.sharded) || s.Clustered // Only a slot map shows a cluster behind a proxy.
 	s.Clustered, o.nodeID = o.cluster, s.NodeID
 	o.conn.AdmitSlotMaps(o.cluster)
 	if err := o.admit(ctx, s); err != nil {

@@ -24,9 +24,9 @@ var errOutOfStep = errors.New("the replies do not match their commands: the dial
 func handshakeInStep(i, loads int, reply any, err error) bool {
 	switch reply := reply.(type) {
 	case []byte: // A proxy may send the size as text.
-		return i != loads || len(reply) != hashSize && len(bytes.Trim(reply, "0123456789")) == 0
+		return i != loads || (len(reply) != hashSize && len(bytes.Trim(reply, "0123456789")) == 0)
 	case string: // Some servers send a hash as a status.
-		return i > loads || i < loads && len(reply) == hashSize
+		return i > loads || (i < loads && len(reply) == hashSize)
 	}
 	if err != nil {
 		return i != loads || !refusal.Names(err, "script")
