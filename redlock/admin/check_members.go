@@ -158,7 +158,7 @@ func (c *crew) suspectedByAll(e *survey.Entry) bool {
 
 // barred reports whether a replica's settings exclude it from automatic failover.
 func (c *crew) barred(replica *survey.Entry) bool {
-	return replica.NoFailover || c.Failover == survey.BySentinels && replica.Info["slave_priority"] == "0"
+	return replica.NoFailover || (c.Failover == survey.BySentinels && replica.Info["slave_priority"] == "0")
 }
 
 // isSuccessor reports whether an entry is a replica that may be promoted to hold locks.
@@ -216,7 +216,7 @@ func (c *crew) accumulatesDeadSentinels() bool {
 		return e.Role == survey.AsSentinel && state == MemberDown
 	}))
 	grown := c.Witnesses > max(c.Listed, usual)
-	return grown && (dead > 1 || dead == 1 && c.Witnesses-dead == c.Listed)
+	return grown && (dead > 1 || (dead == 1 && c.Witnesses-dead == c.Listed))
 }
 
 // lacksVoters reports whether a cluster has replicas for its locks, but too few masters to elect one.
@@ -251,7 +251,7 @@ func (c *crew) fragile() bool {
 			alive--
 		}
 	}
-	return c.guarded && c.possibleVotes() <= majority || c.Failover == survey.BySentinels && alive < max(majority, c.Quorum)
+	return (c.guarded && c.possibleVotes() <= majority) || (c.Failover == survey.BySentinels && alive < max(majority, c.Quorum))
 }
 
 func masters(endpoints []string) string {

@@ -78,12 +78,14 @@ func (s *scan) next(ctx context.Context) (keys []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.cursor, keys, err = scripts.ParseScan(reply); err != nil || s.cursor != "" {
+	s.cursor, keys, err = scripts.ParseScan(reply)
+	if err != nil || s.cursor != "" {
 		return keys, err
 	}
 
 	s.disconnect()
-	if s.at, s.cursor = s.at+1, scripts.FirstPage; s.at < len(s.servers) {
+	s.at, s.cursor = s.at+1, scripts.FirstPage
+	if s.at < len(s.servers) {
 		return keys, nil
 	}
 	return keys, s.endPass(ctx)
@@ -104,7 +106,8 @@ func (s *scan) page(ctx context.Context) (_ any, err error) {
 
 	defer context.AfterFunc(ctx, s.hangUp)()
 	if s.conn == nil {
-		if s.conn, err = server.Connect(life); err != nil {
+		s.conn, err = server.Connect(life)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +145,8 @@ func (s *scan) endPass(ctx context.Context) error {
 	}
 
 	err := s.requireAllMasters(ctx)
-	if s.passes++; err == nil {
+	s.passes++
+	if err == nil {
 		s.complete++
 	} else if s.passes >= maxPasses {
 		return err

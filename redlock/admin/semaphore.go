@@ -39,7 +39,8 @@ func (a *Admin) inspectSemaphore(ctx context.Context, s *Status) (err error) {
 	} else if name, _, ok := cutPermit(s.Name); ok && s.isLock() {
 		// Only a queue tells a semaphore from ordinary locks with numbered names.
 		var found *Semaphore
-		if found, err = a.findPermits(ctx, s, name); found != nil && found.Waiters > 0 {
+		found, err = a.findPermits(ctx, s, name)
+		if found != nil && found.Waiters > 0 {
 			s.Semaphore = found
 		}
 	}

@@ -95,7 +95,7 @@ func (s *Status) conclude(lists lease.Lists) {
 		// Each of two lists can have a holder. The choice must not depend on TTLs, or Watch would see
 		// the holder change at each renewal.
 		ttl, won := holders[n.Token()].lasts(lists)
-		s.TwoHolders = s.TwoHolders || won && s.State == StateHeld && n.Token() != s.Token() && max(ttl, s.TTL) != Forever
+		s.TwoHolders = s.TwoHolders || (won && s.State == StateHeld && n.Token() != s.Token() && max(ttl, s.TTL) != Forever)
 		if won && (s.State != StateHeld || s.Shared) {
 			s.State, s.TTL = StateHeld, ttl
 			s.setToken(n.Token())
