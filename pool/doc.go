@@ -23,7 +23,7 @@
 //
 // A replica with "replica-read-only no" accepts writes that its master never sees. If INFO is
 // allowed, a server that is a replica when the pool connects grants and renews nothing, although a
-// key there still counts as a refusal. A later demotion is noticed at once under the failover guard, or
+// key there still counts as taken. A later demotion is noticed at once under the failover guard, or
 // if CONFIG GET showed that setting at the first connection. Otherwise that can take 30 seconds.
 //
 // # Logins

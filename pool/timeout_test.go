@@ -225,8 +225,8 @@ func TestRefusingManyAcquisitionsTakesLittleForEach(t *testing.T) {
 		to.unwanted.Store(unwanted)
 		few, many := time.Hour, time.Hour                                      // for each of 500 and of 8000
 		for tries := 0; tries < 10 || many >= 8*few && tries < 1000; tries++ { // others may have the processor meanwhile
-			few = min(few, pool.RefuseAll(500, to)/500)
-			many = min(many, pool.RefuseAll(8000, to)/8000)
+			few = min(few, pool.RejectAll(500, to)/500)
+			many = min(many, pool.RejectAll(8000, to)/8000)
 		}
 		assert.Less(t, many, 8*few, "unwanted: %v", unwanted)
 	}

@@ -33,11 +33,11 @@ type Elector struct {
 	decided  chan struct{} // It is closed when the first election is over.
 	admitted chan struct{} // It tells the campaign that IsLeader has let a job run.
 
-	mu       sync.Mutex    // It guards what follows, and the closing of decided.
-	term     *redlock.Lock // It is nil unless this instance leads.
-	refusal  error         // It says why term is nil.
-	lastRun  time.Time     // It is when IsLeader last let a job run.
-	lastSkip time.Time     // It is when the last job was due that IsLeader left to another leader.
+	mu        sync.Mutex    // It guards what follows, and the closing of decided.
+	term      *redlock.Lock // It is nil unless this instance leads.
+	whyNoTerm error         // It says why term is nil.
+	lastRun   time.Time     // It is when IsLeader last let a job run.
+	lastSkip  time.Time     // It is when the last job was due that IsLeader left to another leader.
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -194,29 +194,29 @@ func (e *Elector) warnOfSkippedRun() {
 }
 
 // set changes what IsLeader answers, and returns when it last let a job run.
-func (e *Elector) set(term *redlock.Lock, refusal error) (lastRun time.Time) {
+func (e *Elector) set(term *redlock.Lock, whyNoTerm error) (lastRun time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.term == nil && e.refusal == nil {
+	if e.term == nil && e.whyNoTerm == nil {
 		close(e.decided)
 	}
-	e.term, e.refusal = term, refusal
+	e.term, e.whyNoTerm = term, whyNoTerm
 	return e.lastRun
 }
 
 // admit returns nil if a job that was due at that time may start now.
 func (e *Elector) admit(due time.Time) error {
 	e.mu.Lock()
-	term, refusal := e.term, e.refusal
+	term, whyNoTerm := e.term, e.whyNoTerm
 	if term != nil {
 		e.lastRun = time.Now()
-	} else if errors.Is(refusal, redlock.ErrTaken) {
+	} else if errors.Is(whyNoTerm, redlock.ErrTaken) {
 		e.lastSkip = due
 	}
 	e.mu.Unlock()
 
 	if term == nil {
-		return refusal
+		return whyNoTerm
 	}
 
 	select {

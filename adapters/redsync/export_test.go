@@ -9,7 +9,7 @@ func Cores() int {
 
 // ForgetRefusals makes New log each reason again.
 func ForgetRefusals() {
-	refusals.mu.Lock()
-	defer refusals.mu.Unlock()
-	refusals.seen = nil
+	rejections.mu.Lock()
+	defer rejections.mu.Unlock()
+	rejections.seen = nil
 }

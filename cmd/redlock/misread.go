@@ -43,9 +43,9 @@ func trimDashes(word string) string {
 	return strings.TrimLeftFunc(word, func(r rune) bool { return unicode.Is(unicode.Dash, r) })
 }
 
-// refuseFlagsAmongNames returns an error for a name that can only be a mistyped flag. Without
+// rejectFlagsAmongNames returns an error for a name that can only be a mistyped flag. Without
 // --once, say, every replica would run the job.
-func refuseFlagsAmongNames(c *cli.Command, names []string) error {
+func rejectFlagsAmongNames(c *cli.Command, names []string) error {
 	for _, name := range names {
 		if name = settings.TrimStray(name); trimDashes(name) == name {
 			continue // A glob can give thousands of names, and each search of the flags allocates.

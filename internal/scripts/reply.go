@@ -44,12 +44,12 @@ func ParseAcquire(reply any, keys int) (Acquired, error) {
 			return Acquired{Granted: true, Fence: r}, nil
 		}
 	case []any:
-		return parseRefusal(r, keys)
+		return parseHolder(r, keys)
 	}
 	return Acquired{}, unexpected(acquire, reply)
 }
 
-func parseRefusal(reply []any, keys int) (Acquired, error) {
+func parseHolder(reply []any, keys int) (Acquired, error) {
 	if len(reply) < 4 {
 		return Acquired{}, unexpected(acquire, reply)
 	}
@@ -63,11 +63,11 @@ func parseRefusal(reply []any, keys int) (Acquired, error) {
 		return Acquired{}, unexpected(acquire, reply)
 	}
 
-	refusal := Acquired{Wait: wait, ID: string(id), Foreign: foreign, Shared: shared, Barred: barred, Held: held}
+	holder := Acquired{Wait: wait, ID: string(id), Foreign: foreign, Shared: shared, Barred: barred, Held: held}
 	if len(owner) >= 2 && owner[0] != 0 && owner[1] == '.' {
-		refusal.Mark, refusal.Owner = owner[0], string(owner[2:])
+		holder.Mark, holder.Owner = owner[0], string(owner[2:])
 	}
-	return refusal, nil
+	return holder, nil
 }
 
 // parsePositions reads positions in KEYS, which begin with 1.

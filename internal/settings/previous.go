@@ -26,7 +26,7 @@ func (s *Source) GivesPrevious(setting string) bool {
 // which may come from options, except for the companions that are given.
 func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) (*List, error) {
 	if !s.isMoving() {
-		return nil, s.refuseCompanions()
+		return nil, s.rejectCompanions()
 	}
 
 	// The error of Validate would lead users to remove the delay, and so take it from the previous list too.
@@ -65,9 +65,9 @@ func (s *Source) previousList(ctx context.Context, c *config.Locker, logs Logs) 
 	return l, nil
 }
 
-// refuseCompanions is for settings without previous nodes. If those were meant to be there, the client
+// rejectCompanions is for settings without previous nodes. If those were meant to be there, the client
 // would run beside the holders that still use them. An empty variable or a password only gets a warning.
-func (s *Source) refuseCompanions() error {
+func (s *Source) rejectCompanions() error {
 	for _, setting := range ofAList {
 		name := Previous + setting
 		value, inEnvironment := s.variables[name]

@@ -118,7 +118,7 @@ type candidate struct {
 	name   string
 
 	competed   bool          // it has led, or others were ahead of it
-	refusal    error         // the latest permanent failure
+	failure    error         // the latest permanent failure
 	quietUntil time.Duration // the default logger gets nothing before then
 	logging    chan struct{} // is full while a line is being written
 }
@@ -129,8 +129,8 @@ func (c *candidate) note(err error) {
 	if errors.Is(err, redlock.ErrTaken) || c.locker.Locks.Contended(c.name) {
 		c.competed = true
 	}
-	if permanent(err) && (c.refusal == nil || errors.Is(err, redlock.ErrNoQuorum)) { // an interrupted attempt says less
-		c.refusal = err
+	if permanent(err) && (c.failure == nil || errors.Is(err, redlock.ErrNoQuorum)) { // an interrupted attempt says less
+		c.failure = err
 	}
 }
 
@@ -160,7 +160,7 @@ func (c *candidate) result() error {
 	if c.competed {
 		return nil
 	}
-	return c.refusal
+	return c.failure
 }
 
 // permanent reports whether there can be no quorum until some configuration is changed.

@@ -6,7 +6,7 @@ import (
 )
 
 // This file is the tie-break. Simultaneous attempts can split the votes, so that none has a quorum.
-// Each refusal names the token that is in the way, and all clients rank tokens alike. An attempt
+// Each node that refuses names the token in the way, and all clients rank tokens alike. An attempt
 // keeps its votes and asks again if the nodes of lower rivals would complete its quorum. Otherwise
 // it concedes, and its keys are deleted. So the lowest rival always concedes, and the highest only
 // to a holder. Databases avoid deadlocks in the same way, and call it wait-die.

@@ -125,12 +125,12 @@ func (e *NoMasterError) Error() string {
 func (e *NoMasterError) Unwrap() error { return e.cause }
 
 func (p *Poll) failure(c count) error {
-	var refusal, outage error
-	refused, votes := 0, 0
+	var permanentErr, outage error
+	permanent, votes := 0, 0
 	for _, endpoint := range p.asked {
 		switch r, answered := p.answers[endpoint]; {
 		case r.Permanent:
-			refused, refusal = refused+1, cmp.Or(refusal, r.Err)
+			permanent, permanentErr = permanent+1, cmp.Or(permanentErr, r.Err)
 		case !answered:
 			outage = cmp.Or(outage, fmt.Errorf("%w from Sentinel %s", ErrNoAnswer, endpoint))
 		default:
@@ -142,7 +142,7 @@ func (p *Poll) failure(c count) error {
 		votes = max(votes, len(c.supporters(nomination).nominations))
 	}
 
-	e, needed := &NoMasterError{cause: cmp.Or(refusal, outage)}, 1
+	e, needed := &NoMasterError{cause: cmp.Or(permanentErr, outage)}, 1
 	switch {
 	case p.group.guarded:
 		needed = c.needed
@@ -153,7 +153,7 @@ func (p *Poll) failure(c count) error {
 		e.text = "the Sentinels name different masters: check that they watch the same group"
 	}
 
-	e.Permanent = refused > 0 && c.size-refused < needed && len(p.pending()) == 0 && (outage == nil || len(p.asked) <= c.size)
+	e.Permanent = permanent > 0 && c.size-permanent < needed && len(p.pending()) == 0 && (outage == nil || len(p.asked) <= c.size)
 	return e
 }
 

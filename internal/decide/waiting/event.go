@@ -8,7 +8,7 @@ type Kind int
 // The kinds of events.
 const (
 	Yielded      Kind = iota // the caller knows of rivals before its first attempt
-	Refused                  // an attempt has found the lock taken
+	Taken                    // an attempt has found the lock taken
 	JoinSent                 // the join is on its way to the node in the View
 	JoinUnsent               // the process has no subscription at that node yet
 	Joined                   // the node has replied to a join
@@ -23,7 +23,7 @@ const (
 // Event is the input of [Waiter.Handle].
 type Event struct {
 	Kind    Kind
-	Refusal Refusal // set for Refused
+	Attempt Attempt // set for Taken
 	Place   Place   // set for Joined
 	Node    int     // set for Resubscribed
 }
@@ -34,8 +34,8 @@ type Nodes uint16
 // Has reports whether the node is in the set.
 func (s Nodes) Has(node int) bool { return s&(1<<node) != 0 }
 
-// Refusal describes an attempt that has found the lock taken.
-type Refusal struct {
+// Attempt describes an attempt that has found the lock taken.
+type Attempt struct {
 	Granted, Refused, Failed Nodes
 
 	ByQuorum bool          // a quorum has refused
@@ -80,7 +80,7 @@ type Action int
 const (
 	Sleep Action = iota // wait for an event, or report TimedOut at Step.Until
 	Join                // join the queue, leaving any other, and report JoinSent or JoinUnsent
-	Try                 // make an attempt; if it is refused, report the events since, then Refused
+	Try                 // make an attempt; if it is refused, report the events since, then Taken
 )
 
 // Step is the output of [Waiter.Handle].

@@ -31,7 +31,7 @@ func (w *Waiter) AdmitsReaders() bool { return w.Role == Reader && !w.admitted }
 // besideReaders returns the sleep of a reader that finds other readers holding the lock.
 func (w *Waiter) besideReaders(p Place, v View) Step {
 	delay := min(doubled(minRoundTrip, w.retries), w.retryDelay(v)) // They entered just before it joined.
-	if w.refusal.Barred {
+	if w.attempt.Barred {
 		delay = min(w.backoff(v), w.untilExpiry(p, v), BarFor)
 	}
 	return w.sleep(v, max(delay, v.MinSleep), Try)

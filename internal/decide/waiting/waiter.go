@@ -6,7 +6,7 @@ import (
 )
 
 // Waiter is the state of one caller. Set the exported fields before the first event, which is
-// Yielded or Refused: a caller that meets nobody needs no policy.
+// Yielded or Taken: a caller that meets nobody needs no policy.
 type Waiter struct {
 	MinDelay, MaxDelay time.Duration // the bounds of the retry delay
 	AlwaysPoll         bool          // the caller wants no backoff
@@ -31,15 +31,15 @@ type Waiter struct {
 	admitted   bool // that turn came from another reader
 	metReaders bool // readers have held the lock during the wait
 
-	tried      bool          // an attempt has been refused
-	refusal    Refusal       // the latest such attempt
-	refusedAt  time.Duration // when it ended
-	progressAt time.Duration // when the waiter last made an attempt or moved up
-	retries    int           // the attempts and rechecks since the last turn
-	retriedAt  time.Duration // when the first of them was counted
-	splits     int           // the attempts in a row that may have split the votes
-	splitDelay time.Duration // the sleep after the latest attempt if it is one of them, or 0
-	lackedAt   time.Duration // when an attempt first showed that a holder lacks the queue's node, or 0
+	tried          bool          // an attempt has been refused
+	attempt        Attempt       // the latest such attempt
+	attemptEndedAt time.Duration // when it ended
+	progressAt     time.Duration // when the waiter last made an attempt or moved up
+	retries        int           // the attempts and rechecks since the last turn
+	retriedAt      time.Duration // when the first of them was counted
+	splits         int           // the attempts in a row that may have split the votes
+	splitDelay     time.Duration // the sleep after the latest attempt if it is one of them, or 0
+	lackedAt       time.Duration // when an attempt first showed that a holder lacks the queue's node, or 0
 }
 
 // Avoided returns the nodes at which the waiter does not want to queue.
@@ -60,7 +60,7 @@ func (w *Waiter) Handle(e Event, v View) Step {
 
 func (w *Waiter) next(e Event, v View) Step {
 	w.placed = w.placed || e.Kind == Joined
-	w.metReaders = w.metReaders || e.Kind == Admitted || e.Refusal.Shared || e.Place.Shared // bar
+	w.metReaders = w.metReaders || e.Kind == Admitted || e.Attempt.Shared || e.Place.Shared // bar
 
 	admitted := e.Kind == Admitted && w.Role == Reader
 	// A wake-up and the reply to a join can both announce the same turn.
@@ -70,7 +70,7 @@ func (w *Waiter) next(e Event, v View) Step {
 		return Step{Do: Try}
 	}
 
-	if w.step.Do == Try && e.Kind != Refused {
+	if w.step.Do == Try && e.Kind != Taken {
 		return w.step
 	}
 
@@ -78,8 +78,8 @@ func (w *Waiter) next(e Event, v View) Step {
 	case Yielded:
 		w.progressAt, w.ahead = v.Now, math.MaxInt
 		return w.join()
-	case Refused:
-		return w.refused(e.Refusal, v)
+	case Taken:
+		return w.foundTaken(e.Attempt, v)
 	case JoinSent: // rejoin
 		w.node, w.sent, w.placed, w.woken = v.Node, true, false, false
 		return w.sleep(v, w.capToDeadline(v, v.ClaimTime+replySlack), Try)
@@ -122,8 +122,8 @@ func (w *Waiter) next(e Event, v View) Step {
 	return w.step
 }
 
-func (w *Waiter) refused(r Refusal, v View) Step {
-	w.tried, w.refusal, w.refusedAt = true, r, v.Now
+func (w *Waiter) foundTaken(r Attempt, v View) Step {
+	w.tried, w.attempt, w.attemptEndedAt = true, r, v.Now
 	w.progressAt, w.ahead = v.Now, math.MaxInt
 	w.avoided &^= r.Refused
 	if v.Now >= w.refusingUntil {
@@ -163,23 +163,23 @@ func (w *Waiter) joined(p Place, v View) Step {
 	}
 
 	// The key that a join finds may be another waiter's, so it does not outweigh a vote of the node.
-	unheld := w.refusal.Granted.Has(w.node) || free && !w.refusal.Refused.Has(w.node)
-	lacking := split && unheld && w.refusal.ByQuorum && !w.refusal.Shared
+	unheld := w.attempt.Granted.Has(w.node) || free && !w.attempt.Refused.Has(w.node)
+	lacking := split && unheld && w.attempt.ByQuorum && !w.attempt.Shared
 	if lacking && w.lackedAt == 0 {
-		w.lackedAt = max(w.refusedAt, 1)
+		w.lackedAt = max(w.attemptEndedAt, 1)
 	}
 
 	switch {
-	case lacking && w.refusedAt-w.lackedAt > AfterClaim(v.ClaimTime) && !w.avoided.Has(w.node): // follow
+	case lacking && w.attemptEndedAt-w.lackedAt > AfterClaim(v.ClaimTime) && !w.avoided.Has(w.node): // follow
 		w.avoided |= 1 << w.node
 		return w.join()
-	case split && (free || !w.refusal.ByQuorum || w.hasTurn): // split
+	case split && (free || !w.attempt.ByQuorum || w.hasTurn): // split
 		return w.sleep(v, w.splitDelay, Try)
 	case !free:
 		w.splits = 0
 	}
 
-	lacksReaders := w.refusal.Shared && !p.Shared && !v.OnlyNode
+	lacksReaders := w.attempt.Shared && !p.Shared && !v.OnlyNode
 	stray := !free && (v.Stray || lacksReaders)
 	afterClaim := max(AfterClaim(v.ClaimTime), min(p.Claim, maxBackoff), v.MinSleep)
 	switch {
@@ -189,13 +189,13 @@ func (w *Waiter) joined(p Place, v View) Step {
 		return Step{Do: Try}
 	case free && p.Ahead == 0 && p.Claim > 0 && w.capToDeadline(v, afterClaim) == afterClaim: // claim
 		return w.sleep(v, max(min(p.Claim, maxBackoff)+time.Millisecond, v.MinSleep), Join)
-	case free && p.Ahead == 0 && w.refusal.Barred && !v.PollOnly: // bar: only a turn would let it in
+	case free && p.Ahead == 0 && w.attempt.Barred && !v.PollOnly: // bar: only a turn would let it in
 		return w.sleep(v, afterClaim, Join)
 	case free && p.Ahead > 0 && !p.WokeHead && w.mayHaveHiddenRelease(v): // split
 		return w.sleep(v, max(v.ClaimTime, v.MinSleep), Join)
 	case free && p.Ahead == 0, v.PollOnly && !w.tried: // yield, but leave time for an attempt
 		return w.sleep(v, w.capToDeadline(v, afterClaim), Try)
-	case v.PollOnly || w.AlwaysPoll || w.refusal.Foreign: // poll
+	case v.PollOnly || w.AlwaysPoll || w.attempt.Foreign: // poll
 		return w.sleep(v, w.retryDelay(v), Try)
 	case p.Shared && w.Role == Reader: // admit
 		return w.besideReaders(p, v)
@@ -230,7 +230,7 @@ func (w *Waiter) untilClaimEnds(v View) time.Duration {
 // recheck or an older client's release that has met that vote has woken nobody, and neither does the
 // cleanup of a defeat.
 func (w *Waiter) mayHaveHiddenRelease(v View) bool {
-	return w.tried && !w.refusal.Refused.Has(w.node) && v.Now-w.refusedAt <= 2*v.ClaimTime
+	return w.tried && !w.attempt.Refused.Has(w.node) && v.Now-w.attemptEndedAt <= 2*v.ClaimTime
 }
 
 // withoutQueue returns the sleep of a waiter that has no place.
@@ -286,7 +286,7 @@ func (w *Waiter) untilExpiry(p Place, v View) time.Duration {
 		d = min(d, p.TTL)
 	}
 	// A TTL that has already ended is a reason for an attempt, which is up to the head.
-	if left := w.refusal.TTL - (v.Now - w.refusedAt); w.refusal.TTL > 0 && (left > 0 || p.Ahead == 0) {
+	if left := w.attempt.TTL - (v.Now - w.attemptEndedAt); w.attempt.TTL > 0 && (left > 0 || p.Ahead == 0) {
 		d = min(d, max(left, 0))
 	}
 	return d + time.Millisecond // Redis rounds TTLs to milliseconds.

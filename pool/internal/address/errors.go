@@ -22,18 +22,18 @@ var (
 
 // addressError returns the error for an address that the parser refused. Malformed text can have a
 // secret anywhere, so the error consists of fixed text and at most a host and port.
-func addressError(s string, refusal error) error {
-	if errors.Is(refusal, errLongText) { // Searching such a text for mistakes would take long.
-		return fmt.Errorf("address: %w", refusal)
+func addressError(s string, parseErr error) error {
+	if errors.Is(parseErr, errLongText) { // Searching such a text for mistakes would take long.
+		return fmt.Errorf("address: %w", parseErr)
 	}
 	if m := repeatableEndpoint.FindStringSubmatch(s); m != nil {
-		return fmt.Errorf("address of %s: %w", m[1], likelyCause(s, refusal))
+		return fmt.Errorf("address of %s: %w", m[1], likelyCause(s, parseErr))
 	}
-	return fmt.Errorf("address: %w", likelyCause(s, refusal))
+	return fmt.Errorf("address: %w", likelyCause(s, parseErr))
 }
 
 // likelyCause recognises common mistakes, of which the parser sees only a consequence.
-func likelyCause(s string, refusal error) error {
+func likelyCause(s string, parseErr error) error {
 	scheme, rest, isURL := strings.Cut(s, "://")
 
 	// An @ in the Sentinels' password does not end the user info, and a quote there is no mistake.
@@ -57,7 +57,7 @@ func likelyCause(s string, refusal error) error {
 	case variable.MatchString(public), strings.Contains(rest, "?db=$"):
 		return errors.New("seems to include a variable that nothing has expanded")
 	case !isURL:
-		return causeWithoutScheme(s, refusal)
+		return causeWithoutScheme(s, parseErr)
 	case strings.Contains(scheme, "sentinel") && !sentinelURL.MatchString(s), strings.Contains(rest, "master_name="):
 		return errSentinelForm
 	case strings.Contains(rest, "ssl_cert_reqs="), strings.Contains(rest, "skip_verify="), strings.HasSuffix(rest, "#insecure"):
@@ -65,10 +65,10 @@ func likelyCause(s string, refusal error) error {
 	case !isSocketPath && strings.ContainsAny(userInfo, "/?#"):
 		return errors.New("in a password, write / as %2F, ? as %3F and # as %23")
 	}
-	return refusal
+	return parseErr
 }
 
-func causeWithoutScheme(s string, refusal error) error {
+func causeWithoutScheme(s string, parseErr error) error {
 	switch {
 	case s == "redis-cli", s == "valkey-cli":
 		return errors.New("a command line is not an address: write redis://:PASSWORD@host:port")
@@ -85,5 +85,5 @@ func causeWithoutScheme(s string, refusal error) error {
 	case strings.Count(s, ":") > 1 && !strings.HasPrefix(s, "["):
 		return errors.New("too many colons: put an IPv6 host in brackets, and write a password as redis://:PASSWORD@host:port")
 	}
-	return refusal
+	return parseErr
 }

@@ -34,13 +34,13 @@ func (p *pipe) Send(command string, args ...any) error {
 	}
 
 	c := &call{pipe: p, began: time.Now(), done: make(chan struct{})}
-	var refusal error = errUnsupported
+	var rejection error = errUnsupported
 	if command == "EVAL" {
 		c.parse(args)
-		refusal = p.relay.start(c)
+		rejection = p.relay.start(c)
 	}
-	if refusal != nil {
-		c.err = refusal
+	if rejection != nil {
+		c.err = rejection
 		close(c.done)
 	}
 

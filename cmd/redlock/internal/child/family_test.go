@@ -15,7 +15,7 @@ func TestSIGKILLIsRepeatedForALimitedTimeUnlessAProcessResists(t *testing.T) {
 	assert.True(t, p.goesOn(startedAt(1)))
 	assert.False(t, p.goesOn(startedAt(1)))
 
-	p = pursuit{refused: true}
+	p = pursuit{forbidden: true}
 	assert.False(t, p.goesOn(startedAt(1)))
 
 	p = pursuit{}

@@ -28,7 +28,7 @@ func bypassesSentinels(f admin.Finding) bool {
 	return f.What == "sentinels" && f.List != admin.ListPrevious
 }
 
-func refusesTTL(f admin.Finding) bool { return f.What == "ttl" }
+func rejectsTTL(f admin.Finding) bool { return f.What == "ttl" }
 
 // FailoverRemark returns what people must read beside a yes for failovers, or nothing.
 func FailoverRemark(v *admin.Verdict, findings []admin.Finding) string {
@@ -44,7 +44,7 @@ func FailoverRemark(v *admin.Verdict, findings []admin.Finding) string {
 // objections returns a sentence for each reason why the manual's line for deployments fails, apart
 // from errors and from [Unjudged].
 func objections(v *admin.Verdict, findings []admin.Finding) (sentences []string) {
-	if slices.ContainsFunc(findings, refusesTTL) {
+	if slices.ContainsFunc(findings, rejectsTTL) {
 		sentences = append(sentences, "Clients that keep the given TTL get no lock: see the findings.")
 	}
 	if slices.Contains([]admin.Survival{v.Restart, v.Failover, v.FullMemory}, admin.SurvivalNo) {
