@@ -354,6 +354,39 @@ func TestBehindAProxyTheRepliesOfASuccessorDoNotProlongItsPause(t *testing.T) {
 	})
 }
 
+// After LOADING, no later reply on that connection shows that the old server has run until then.
+func TestBehindAProxyASuccessorThatLoadsItsDataIsNotTakenForTheOldServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{
+			info: func(n int) string { return info([]string{"one", "two"}[min(n-1, 1)], 7) },
+			handle: func(_ int, _ net.Conn, args []string) string {
+				switch {
+				case slices.Contains(args, "early"):
+					return "-LOADING Redis is loading the dataset in memory\r\n"
+				case slices.Contains(args, "list"):
+					return "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
+				}
+				return ":1\r\n"
+			},
+		})
+		f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 4); return true }
+		r := f.rig(t, withRestartGuard(4*time.Second))
+		r.mustCall(t, renew())
+		time.Sleep(8 * time.Second) // The successor starts, and loads its data for longer than the quarantine.
+
+		b := newBox()
+		for id, key := range []string{"early", "list", "key"} { // They are all in flight before the first reply.
+			require.NoError(t, r.Enqueue(pool.Call{Script: release(key), To: b, Node: id, Began: r.clock.Elapsed()}))
+		}
+		r.Flush()
+		time.Sleep(timeout)
+
+		require.Equal(t, "two", r.Stat().Identity.RunID)
+		r.mustCall(t, acquire("key", "token"))
+	})
+}
+
 func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
 	t.Parallel()
 	const stall = 5 * time.Second

@@ -185,3 +185,28 @@ func TestUpkeepPassesTheWaitingReleasesOfOtherLocksOnly(t *testing.T) {
 		})
 	}
 }
+
+func TestACallWithASKINGGetsTheSecondOfItsTwoReplies(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := serve(t, &fake{handle: func(_ int, _ net.Conn, args []string) string {
+			if args[0] == "ASKING" {
+				return "+OK\r\n"
+			}
+			return bulk(args[1])
+		}})
+		r, b := f.rig(t), newBox()
+
+		calls := []struct {
+			text   string
+			asking bool
+		}{{"first", true}, {"second", true}, {"third", false}}
+		for id, c := range calls {
+			r.Start(pool.Call{Script: scripts.Command("ECHO", c.text), To: b, Node: id, Began: r.clock.Elapsed(), Asking: c.asking})
+		}
+
+		for id, c := range calls {
+			require.Equal(t, []byte(c.text), b.await(t, id).Reply)
+		}
+	})
+}
