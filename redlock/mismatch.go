@@ -16,7 +16,7 @@ import (
 // compareLists reports a holder whose token shows that it and this Locker do not exclude each other.
 func (k *Lock) compareLists(holder scripts.Acquired) {
 	l, mark := k.locker, token.MarkIn(holder.Mark)
-	// A key that never expires is no lock, but other data, which may look like a token by chance.
+	// A key that never expires is no lock of this library. Its value may look like a token by chance.
 	if !l.set.Lists.Conflicts(mark) || holder.Wait == scripts.Forever {
 		return
 	}

@@ -27,7 +27,7 @@ type Event any
 // Attempted is one attempt to acquire, at its end.
 type Attempted struct {
 	Names  []string      // Names has the lock's names, sorted.
-	Took   time.Duration // Took is the time from the reading of the clock to the outcome.
+	Took   time.Duration // Took is the time from the beginning of the attempt to its outcome.
 	Votes  []NodeError   // Votes has one entry for each node.
 	Err    error         // Err is nil if the attempt won, and a [QuorumError] otherwise.
 	Shared bool          // Shared says that the lock is a reader's.
@@ -48,7 +48,7 @@ type AcquireDone struct {
 // RenewDone is a renewal, at its end, of a lock that has not been released.
 type RenewDone struct {
 	Names    []string      // Names has the lock's names, sorted.
-	Took     time.Duration // Took is the time from the reading of the clock to the outcome.
+	Took     time.Duration // Took is the time from the beginning of the renewal to its outcome.
 	Validity time.Duration // Validity is the time that the lock has left.
 	Votes    []NodeError
 	Err      error // Err is nil if a quorum renewed the lock.
