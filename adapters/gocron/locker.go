@@ -43,6 +43,7 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	job = strings.Clone(job) // It is remembered for the minimum hold.
 	s := &l.settings
 	l.warnIfDueTooSoon(ctx, job)
+
 	lock, err := s.locker.Acquire(ctx, job, s.jobOptions()...)
 	if err != nil {
 		// gocron cancels ctx when it shuts down or removes the job, which is no failure.

@@ -83,6 +83,7 @@ func (m *members) options(addr string) (*redis.Options, error) {
 		StreamingCredentialsProvider: c.StreamingCredentialsProvider,
 	}
 	setNewerOption(o, authEmptyPassword, newerOption[bool](c, authEmptyPassword))
+
 	if !m.differ() {
 		return o, nil
 	}

@@ -69,6 +69,7 @@ func failoverNode(f *redis.FailoverOptions) (pool.Config, error) {
 	case len(f.SentinelAddrs) == 0:
 		return pool.Config{}, errors.New("failover options without SentinelAddrs")
 	}
+
 	listed, err := listedSentinels(f.SentinelAddrs)
 	if err != nil {
 		return pool.Config{}, err

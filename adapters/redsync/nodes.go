@@ -112,6 +112,7 @@ func redigoDialer(p redis.Pool, number int, r *relay.Relay) func(context.Context
 		if err == nil {
 			return conn, nil
 		}
+
 		discard()
 		if compat.LacksTimeouts(err) {
 			return r.Dial(ctx)

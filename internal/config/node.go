@@ -26,6 +26,7 @@ func (c *Locker) PoolConfig(given pool.Config, list *Locker) pool.Config {
 	n.Redigo = given.Redigo
 	*poolhooks.Of(&n) = *poolhooks.Of(&given)
 	poolhooks.Of(&n).Hints = poolhooks.Of(&list.Node).Hints
+
 	n.TLS = cmp.Or(given.TLS, n.TLS)
 	n.MaxLifetime = cmp.Or(given.MaxLifetime, n.MaxLifetime)
 	if given.Dial != nil {

@@ -16,6 +16,7 @@ func Once(window time.Duration) (first, last LockFunc) {
 		c.MaxWait = job.DefaultWait(window)
 		c.MinHold, c.MaxAttempts, c.WaitForGuard = 0, 0, true
 	}
+
 	last = func(c *Lock) {
 		c.OutageTolerance = 0 // It has no effect, and so no value is wrong.
 		if c.TTL < MinTTL {

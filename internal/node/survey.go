@@ -15,6 +15,7 @@ func (s *Set) Roster(ctx context.Context, n Node, via *pool.Pool, shown info.Fie
 	c := survey.Call{Clock: s.Clock, Timeout: s.Node.Timeout}
 	slotMap, _ := via.Cluster()
 	clustered := slotMap != nil || shown["cluster_enabled"] == "1"
+
 	switch n := n.(type) {
 	case *group:
 		c.Open = func(endpoint string) (*pool.Pool, error) { return n.Member(endpoint, nil) }

@@ -158,6 +158,7 @@ func (p *Policy) compared(a *Action, e Event, v View) {
 	if c.causes&move != 0 {
 		p.falseAlarm = e.Finding != OtherMaster && e.Finding != Unreachable
 	}
+
 	switch e.Finding {
 	case SameServer:
 	case OtherMaster:

@@ -162,6 +162,7 @@ func (r *Relay) eval(c *call) (reply any, err error) {
 	if r.ctx.Err() != nil {
 		return nil, errNotSent
 	}
+
 	ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
 	defer cancel()
 	conn, err := r.pool.Get(ctx)

@@ -53,6 +53,7 @@ func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern 
 			board.Take(n)
 		}
 	})
+
 	helpers.Go(func() {
 		prober := newProber(locker)
 		// Check fails when ctx has ended.
