@@ -37,7 +37,8 @@ func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) 
 		n.assignLocked()
 	}
 
-	// If the pool is up, this connection is a probe, and says nothing about the one in use.
+	// If the pool is up, this is a second connection, such as a comparison, and says nothing about
+	// the one in use.
 	if m := n.members[endpoint]; m != nil && m.Stat().State != pool.Up {
 		m.shownAt, m.doubtful = now, false
 	}

@@ -47,8 +47,8 @@ func (n *direct) connectVoter(ctx context.Context, endpoint string) (query func(
 			return rosterReply{}, err
 		}
 
-		// Any other refusal is a part of the answer, so that the witness keeps its connection. A new
-		// one would get the same refusal.
+		// A refusal that is not about the login is a part of the answer, so that the witness keeps
+		// its connection. A new one would get the same refusal.
 		return rosterReply{roster: slots.ParseRoster(text, endpoint), err: err}, nil
 	}, err
 }

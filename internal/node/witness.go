@@ -166,7 +166,7 @@ func (w *witness[A]) askOn(ctx context.Context, l *line[A]) (answer[A], error) {
 	began, stop := w.clock.Elapsed(), context.AfterFunc(ctx, l.hangUp)
 	said, err := l.query()
 	if !stop() {
-		err = pool.ErrTimeout // ctx has ended and hangs up the line, even if that has answered.
+		err = pool.ErrTimeout // The end of ctx hangs up the line, even if an answer has come.
 	}
 	if err != nil {
 		l.hangUp()

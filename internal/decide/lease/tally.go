@@ -31,8 +31,9 @@ func (t Tally) Split() bool {
 	return t.Granted+t.Refused == t.Quorum() && !t.Certain()
 }
 
-// Certain reports whether a quorum granted, or it is known why none can: a mixture of refused and failed votes waits for
-// the last vote, for the caller does different things depending on which of them prevails.
+// Certain reports whether a quorum granted, or it is known why none can: a mixture of refused and
+// failed votes waits for the last vote, for the caller does different things depending on which of
+// them prevails.
 func (t Tally) Certain() bool {
 	return t.Granted >= t.Quorum() || t.Denied() || t.Unavailable() || t.Outstanding() == 0
 }
