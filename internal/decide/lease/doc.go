@@ -10,7 +10,7 @@
 // Each rule has its scenarios in the file of its name in testdata. TestEveryState tries all orders of events.
 //
 //  1. promise: A promise counts from before its command was sent, less the drift. It ends early only if
-//     the node says that it lacks the keys.
+//     the node says that it lacks the keys, or if another server replies for that node.
 //  2. quorum: The deadline is the moment for which a majority of each list has promised. An attempt wins
 //     or fails as soon as that is certain, in whatever order the replies come.
 //  3. server: A server has one vote, however many addresses lead to it.

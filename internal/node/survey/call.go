@@ -29,7 +29,7 @@ var errWrongServer = errors.New("from here, the address leads to another server 
 // Call gathers a [Roster]. Each question has a connection of its own, so it delays no lock.
 type Call struct {
 	Clock   clock.Clock
-	Timeout time.Duration // the node timeout
+	Timeout time.Duration // Timeout is the node timeout.
 	// Open returns a pool for an endpoint, which the caller closes.
 	Open func(endpoint string) (*pool.Pool, error)
 }

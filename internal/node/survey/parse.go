@@ -43,7 +43,7 @@ func parseReplicas(fields info.Fields) (replicas []Entry) {
 // An instance is a replica or another Sentinel, as one Sentinel sees it.
 type instance struct {
 	Entry
-	unusable bool // that Sentinel's link to it is not good enough for a failover
+	unusable bool // That Sentinel's link to it is not good enough for a failover.
 }
 
 // parseInstances reads the reply to SENTINEL SENTINELS or SENTINEL REPLICAS.

@@ -24,13 +24,13 @@ var errNameless = errors.New("the URL does not list it, and it does not tell who
 // sentinelView is what one Sentinel knows of its group.
 type sentinelView struct {
 	topology.Report
-	flagsMaster     bool // it takes the master for down
-	missesMaster    bool // it gets no valid reply from the master, even if it has not flagged it yet
+	flagsMaster     bool // It takes the master for down.
+	missesMaster    bool // It gets no valid reply from the master, even if it has not flagged it yet.
 	tilted          bool
 	downAfter       time.Duration
 	peers, replicas []instance
-	replicaCount    int   // includes the replicas that it does not list
-	hidden          error // why it has not listed the replicas
+	replicaCount    int   // The count includes the replicas that it does not list.
+	hidden          error // hidden says why it has not listed the replicas.
 }
 
 func (s *sentinelView) outlook() *Outlook {
@@ -72,8 +72,8 @@ type sentinelCall struct {
 	Call
 	masterName string
 
-	mu   sync.Mutex              // guards said while Sentinels are being asked
-	said map[string]sentinelView // by endpoint
+	mu   sync.Mutex              // mu guards said while Sentinels are being asked.
+	said map[string]sentinelView // said has each Sentinel's view, by its endpoint.
 }
 
 // OfGroup asks the listed Sentinels, those that they announce, the master and its replicas, in turn.

@@ -12,7 +12,7 @@ import (
 // observations only: package admin judges them.
 type Roster struct {
 	Failover FailoverKind
-	Entries  []Entry // Sentinels first, and each master before its replicas
+	Entries  []Entry // The Sentinels come first, and each master comes before its replicas.
 	// Witnesses is how many there are, including those without an entry.
 	Witnesses int
 	// Listed is how many Sentinels the URL lists. One that answers at two addresses counts once.
@@ -54,13 +54,13 @@ const (
 // An Entry is one server of a [Roster].
 type Entry struct {
 	Endpoint   string
-	ID         string // by which the witnesses know it; may be empty
+	ID         string // The witnesses know the server by this id. It may be empty.
 	Role       Role
-	Shard      string // the same for a master and its replicas
-	Carries    bool   // its shard can get locks
-	Flagged    bool   // a witness takes it for down
-	OwnsSlots  bool   // it is a cluster's master with at least one slot
-	NoFailover bool   // it has cluster-replica-no-failover set, or a Sentinel shows that its priority is 0
+	Shard      string // Shard is the same for a master and its replicas.
+	Carries    bool   // Its shard can get locks.
+	Flagged    bool   // A witness takes it for down.
+	OwnsSlots  bool   // It is a cluster's master with at least one slot.
+	NoFailover bool   // It has cluster-replica-no-failover set, or a Sentinel shows that its priority is 0.
 	// Unannounced is set for a replica that the Sentinels count but do not list, because it has
 	// replica-announced no. They can promote it, but do not show whether they reach it.
 	Unannounced bool
@@ -68,8 +68,8 @@ type Entry struct {
 	// they do not reach it or may not ask it. Clients may reach it all the same.
 	SuspectedBy []string
 
-	Err   error       // why it has not answered; the fields below are then zero
-	Info  info.Fields // empty if INFO is denied
+	Err   error       // Err says why the server has not answered. The fields below are then zero.
+	Info  info.Fields // Info is empty if INFO is denied.
 	Clock Reading
 	// DeniesAsking is set if an ACL of a cluster's master denies ASKING to this user.
 	DeniesAsking bool
@@ -79,17 +79,17 @@ type Entry struct {
 	// Vote is the same for witnesses that name the same masters. It is empty if the server is no
 	// witness, or may not be asked.
 	Vote  string
-	Names []string // the endpoints of those masters
+	Names []string // Names has the endpoints of those masters.
 	// Outlook is nil unless the server is a Sentinel that names the leading master.
 	Outlook *Outlook
 }
 
 // An Outlook is what a Sentinel could count on if it had to lead a failover now.
 type Outlook struct {
-	Sentinels  int // how many it knows, including itself
-	Usable     int // how many of those reply to its PING, including itself
+	Sentinels  int // It knows this many Sentinels, including itself.
+	Usable     int // This many of those reply to its PING, including itself.
 	Quorum     int
-	Candidates int // the replicas that it knows, less those that it is seen to rule out
+	Candidates int // This counts the replicas that it knows, less those that it is seen to rule out.
 	// Tilted is set if the Sentinel shows that it is in TILT mode. It then neither leads a failover nor
 	// agrees that the master is down, but it still votes for a leader.
 	Tilted bool
@@ -97,8 +97,8 @@ type Outlook struct {
 
 // A Reading is a server's clock. The zero value means that it is unknown.
 type Reading struct {
-	Offset time.Duration // the server's time when ours was 0
-	Margin time.Duration // by how much that may be wrong, because the reply took time
+	Offset time.Duration // Offset is the server's time when ours was 0.
+	Margin time.Duration // Offset may be wrong by this much, because the reply took time.
 }
 
 // Leading returns a witness whose vote has the most supporters, and how many they are. The witness
