@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -208,5 +209,23 @@ func TestACallWithASKINGGetsTheSecondOfItsTwoReplies(t *testing.T) {
 		for id, c := range calls {
 			require.Equal(t, []byte(c.text), b.await(t, id).Reply)
 		}
+	})
+}
+
+// Other calls are set aside while they lack a proof, and go first once it has come.
+func TestAnAcquisitionThatHasWaitedForAProofStillGoesLast(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := guardable(t, nil)
+		f.opened = func(int, net.Conn) bool { time.Sleep(timeout / 4); return true }
+		r, b := f.rig(t, withFailoverGuard), newBox()
+		r.mustCall(t, renew())
+		time.Sleep(2 * connpolicy.ProofLasts)
+
+		acquisition := r.send(b, acquire("other", "token"))
+		renewal := r.send(b, renew())
+		require.NoError(t, b.await(t, acquisition).Err)
+		require.NoError(t, b.await(t, renewal).Err)
+		assert.Equal(t, []int{renewal, acquisition}, b.delivered())
 	})
 }
