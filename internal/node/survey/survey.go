@@ -68,7 +68,7 @@ type Entry struct {
 	// they do not reach it or may not ask it. Clients may reach it all the same.
 	SuspectedBy []string
 
-	Err   error       // Err says why the server has not answered. The fields below are then zero.
+	Err   error       // Err says why the server has not answered. Do not rely on the fields below then.
 	Info  info.Fields // Info is empty if INFO is denied.
 	Clock Reading
 	// DeniesAsking is set if an ACL of a cluster's master denies ASKING to this user.
