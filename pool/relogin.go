@@ -36,7 +36,8 @@ func (p *Pool) stayLoggedIn(in *dial.Login) (stop func()) {
 				Script: scripts.Command("AUTH", next.Args()...), Began: p.config.Clock.Elapsed(), Once: true,
 				To: ReceiverFunc(func(_ int, r Result) { done <- r.Err }),
 			})
-			if <-done == nil {
+			err := <-done
+			if err == nil {
 				in, pause = next, minPause
 			} else {
 				pause = min(max(2*pause, maxPause), maxLoginPause) // The old login holds meanwhile.
