@@ -7,8 +7,8 @@ func Cores() int {
 	return len(shared.cores)
 }
 
-// ForgetRefusals makes New log each reason again.
-func ForgetRefusals() {
+// ForgetRejections makes New log each reason again.
+func ForgetRejections() {
 	rejections.mu.Lock()
 	defer rejections.mu.Unlock()
 	rejections.seen = nil
