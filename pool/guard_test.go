@@ -182,8 +182,8 @@ func TestTheRestartGuardHasNoHoles(t *testing.T) {
 	})
 }
 
-// A clock must not go backwards, and then a later quarantine never ends before an earlier one. But a
-// program can supply its own clock, and a faulty one must not move a quarantine's end.
+// As long as the clock never goes backwards, a later quarantine cannot end before an earlier one. But
+// a program can supply its own clock, and a faulty one must not move a quarantine's end.
 func TestAClockThatJumpsBackNeitherShortensNorBeginsAQuarantine(t *testing.T) {
 	const guard, jump = 10 * time.Second, 5 * time.Second
 
@@ -488,7 +488,7 @@ func TestAGrantIsVerifiedOnlyIfItIsLateAndStillWanted(t *testing.T) {
 	}
 }
 
-// Only a sharded server cannot have the guard. Any other must be asked.
+// On a sharded server, the pool rejects this trial itself. Any other server must be asked.
 func TestTheTrialOfTheFailoverGuardReachesAPlainServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
