@@ -52,6 +52,22 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 	}
 }
 
+func TestOnlyTheTextOfCheckWaitsForAPauseOfThePreviousList(t *testing.T) {
+	c := redlocktest.Start(t, 2)
+	env := []string{
+		slowMachine, "REDLOCK_NODES=" + c.Node(1).Addr(),
+		"REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr(), "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_PREVIOUS_FAILOVER_GUARD=1h",
+	}
+
+	status, text, _ := program(t.Context(), env, "check")
+	assert.Zero(t, status)
+	assert.Contains(t, text, "a guard pauses a node of the previous list")
+	assert.NotContains(t, text, "is ready")
+
+	_, report, _ := program(t.Context(), env, "check", "--json")
+	assert.Contains(t, report, `"move":{"ready":true}`)
+}
+
 func TestAMoveWithAMissingLineIsWarnedOf(t *testing.T) {
 	c := redlocktest.Start(t, 2)
 	old := "REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr()

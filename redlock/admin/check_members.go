@@ -18,6 +18,7 @@ type crew struct {
 	node       string
 	guarded    bool
 	hasPeers   bool          // its list has other nodes
+	leaving    bool          // Its list is the previous one of a move.
 	longestTTL time.Duration // that the guards allow; 0 without a guard
 	ttlRemarks string        // These end a fix that raises the TTL.
 	members    []Member      // one for each entry

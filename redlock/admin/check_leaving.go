@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/settings"
+)
+
+// This file has the advice about the previous list of a move. Its findings keep their levels, because
+// the risks are real until the last client without the new list has ended.
+
+const (
+	finishMove = "finish the move soon, and leave this node as it is: " +
+		"the risk of two holders ends with the last client that lacks the new list, and with its locks"
+	inheritedGuard = "pass --previous-failover-guard 0 --previous-restart-guard 0 if the clients of the previous list have no guard, " +
+		"because it inherits those of the new list; otherwise, "
+)
+
+// unlessLeaving returns a fix that makes a node safe to stay on, or else the advice for the previous list.
+// A new guard there would pause all locks, and would protect nothing from the clients that lack it. A full
+// cache without eviction would refuse its program's writes.
+func (c *crew) unlessLeaving(fix string) string {
+	if c.leaving {
+		return finishMove
+	}
+	return fix
+}
+
+// leavesUnguarded reports whether the node belongs to a previous list without the failover guard.
+func (c *crew) leavesUnguarded() bool { return c.leaving && !c.guarded }
+
+// unlessLeavingUnguarded returns a fix that lengthens the TTL, or else the advice to finish the move. A
+// TTL that outlasts a failover of the previous list would also need a longer guard on the new list.
+func (c *crew) unlessLeavingUnguarded(fix string) string {
+	if c.leavesUnguarded() {
+		return "finish the move soon"
+	}
+	return fix
+}
+
+// fixRefusedGuard returns the advice for a server on which a guard cannot work. On the previous list,
+// the likeliest cause is a guard that was meant for the new list.
+func (c *crew) fixRefusedGuard(fix string) string {
+	if c.leaving {
+		return inheritedGuard + fix
+	}
+	return fix
+}
+
+// flagsToKeep returns the flags that keep the previous list from inheriting advised settings. A value in
+// which the lists differ needs none, because the previous list then has its own already.
+func flagsToKeep(previous *config.Locker, current, advised sharedSettings) (flags []string) {
+	if kept := previous.Node.FailoverGuard; kept == current.failoverGuard && kept != advised.failoverGuard {
+		flags = append(flags, failoverGuard.spell(kept).previousFlag())
+	}
+	if kept := previous.Node.RestartGuard; kept == current.restartGuard && kept != advised.restartGuard {
+		flags = append(flags, restartGuard.spell(kept).previousFlag())
+	}
+
+	// An odd prefix may include a password, so it is not printed.
+	if kept := previous.KeyPrefix; kept == current.keyPrefix && kept != advised.keyPrefix && settings.IsPlainPrefix(kept) {
+		flags = append(flags, spellKeyPrefix(kept).previousFlag())
+	}
+	return flags
+}
