@@ -46,20 +46,19 @@ func (r listReader) hints(l *List) (h poolhooks.Hints) {
 			h.ServerCertificate = fmt.Sprintf("%s: %v", r.labelOf(TLSServerName), cause)
 		}
 		h.ClientCertificate = fmt.Sprintf("if the server wants a client certificate, see %s and %s", r.labelOf(TLSCert), r.labelOf(TLSKey))
-		h.Handshake = r.sharedTLSHint()
+
+		if r.isMoving() && slices.ContainsFunc(ofTLS, r.isInherited) {
+			h.Plaintext = inheritedTLS
+			h.ServerCertificate += "; " + inheritedTLS
+		}
 	}
 	return h
 }
 
-// sharedTLSHint names a TLS setting that both lists of a move take, although it may be meant for one.
-func (r listReader) sharedTLSHint() string {
-	shared := slices.IndexFunc(ofTLS, func(setting string) bool { return r.Has(setting) && !r.GivesPrevious(setting) })
-	if !r.isMoving() || shared < 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s applies to both lists; if they differ, give the previous list its own %s, which may be empty",
-		r.label(ofTLS[shared]), Variable(Previous+ofTLS[shared]))
-}
+const inheritedTLS = "the TLS settings apply to both lists, unless the previous one has its own, such as REDLOCK_PREVIOUS_TLS_CA, which may be empty"
+
+// isInherited reports whether the previous list takes a setting from the current one.
+func (s *Source) isInherited(setting string) bool { return s.Has(setting) && !s.GivesPrevious(setting) }
 
 // loginHint says where the login comes from. It does not depend on the password's characters, so that it
 // gives nothing away.

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"time"
+
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/settings"
 )
@@ -9,18 +11,27 @@ import (
 // the risks are real until the last client without the new list has ended.
 
 const (
-	finishMove = "finish the move soon, and leave this node as it is: " +
-		"the risk of two holders ends with the last client that lacks the new list, and with its locks"
+	finishMove = "finish the move soon; if the new list is safe, this risk ends with the last client that lacks it, and with that client's locks"
+	keepCache  = "finish the move soon; unless the new list has this server too, leave its eviction as it is, " +
+		"but first change a policy volatile-ttl to volatile-lru, because it evicts locks before other keys"
 	inheritedGuard = "pass --previous-failover-guard 0 --previous-restart-guard 0 if the clients of the previous list have no guard, " +
 		"because it inherits those of the new list; otherwise, "
 )
 
 // unlessLeaving returns a fix that makes a node safe to stay on, or else the advice for the previous list.
-// A new guard there would pause all locks, and would protect nothing from the clients that lack it. A full
-// cache without eviction would refuse its program's writes.
+// A new guard there would pause all locks, and would protect nothing from the clients that lack it.
 func (c *crew) unlessLeaving(fix string) string {
 	if c.leaving {
 		return finishMove
+	}
+	return fix
+}
+
+// unlessLeavingCache returns a fix that turns eviction off, or else the advice for the previous list. A
+// full cache without eviction would refuse its program's writes.
+func (c *crew) unlessLeavingCache(fix string) string {
+	if c.leaving {
+		return keepCache
 	}
 	return fix
 }
@@ -44,6 +55,11 @@ func (c *crew) fixRefusedGuard(fix string) string {
 		return inheritedGuard + fix
 	}
 	return fix
+}
+
+// previousRejects reports whether there is a previous list with a guard that is too short for a TTL.
+func previousRejects(previous *config.Locker, ttl time.Duration) bool {
+	return previous != nil && shortestGuard(previous) > 0 && shortestGuard(previous) < ttl
 }
 
 // flagsToKeep returns the flags that keep the previous list from inheriting advised settings. A value in

@@ -99,7 +99,12 @@ func TestTheFlagsForAMoveLeaveThePreviousListAsItIs(t *testing.T) {
 		{
 			servers:  serversWith(t, 1, "", defaultSentinels),
 			previous: config.Locker{Node: pool.Config{FailoverGuard: 30 * time.Second}},
-			flags:    "--failover-guard 90s", runFlags: "--ttl 30s",
+			flags:    "--failover-guard 90s",
+		},
+		{
+			servers:  serversWith(t, 3, "TTL=60s"),
+			previous: config.Locker{Node: pool.Config{RestartGuard: 10 * time.Second}},
+			flags:    "--restart-guard 60s",
 		},
 	} {
 		test.servers[0].previous = &test.previous

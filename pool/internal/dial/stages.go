@@ -33,14 +33,6 @@ var stageTimeouts = [stages]error{
 	dialling:     fmt.Errorf("connecting: dialling: %w", failure.ErrTimeout),
 }
 
-// timeoutIn returns the timeout of a stage, with any hint about the settings that it uses.
-func (d *Dialer) timeoutIn(s stage) error {
-	if s == shakingHands {
-		return failure.WithHint(stageTimeouts[s], d.config.Hooks.Hints.Handshake)
-	}
-	return stageTimeouts[s]
-}
-
 // progress says what the running attempts to connect are waiting for, so that a timeout can name it.
 type progress struct {
 	inStage [stages]atomic.Int32 // inStage counts the attempts that are in each stage.
@@ -68,7 +60,7 @@ func (d *Dialer) TimeoutCause() error {
 
 	for s := range stages {
 		if d.progress.inStage[s].Load() > 0 {
-			return d.withEndpoint(*endpoint, d.timeoutIn(s))
+			return d.withEndpoint(*endpoint, stageTimeouts[s])
 		}
 	}
 	return d.withEndpoint(*endpoint, failure.ErrConnectTimeout)
