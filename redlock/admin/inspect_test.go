@@ -256,3 +256,25 @@ func TestInspectDoesNotReadALargeValue(t *testing.T) {
 		assert.ErrorContains(t, inspected(t, l).Nodes[0].Err, "a value of more than 256 bytes is no token")
 	})
 }
+
+// If Close waited for the call that has panicked, the bubble would report a deadlock.
+func TestCloseReturnsAfterACallHasPanicked(t *testing.T) {
+	var unset context.Context
+	for name, call := range map[string]func(*admin.Admin){
+		"Inspect": func(a *admin.Admin) { _, _ = a.Inspect(unset, "job") },
+		"Check":   func(a *admin.Admin) { _, _ = a.Check(unset) },
+		"Watch":   func(a *admin.Admin) { _, _ = a.Watch(unset, "") },
+		"the body of a loop over List": func(a *admin.Admin) {
+			for range a.List(context.Background(), "") {
+				panic("a bug of the program")
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLocker(t, newCluster(t, 1))
+			acquired(t, l, "job")
+			require.Panics(t, func() { call(l.Admin) }, name)
+			require.NoError(t, l.Close())
+		})
+	}
+}
