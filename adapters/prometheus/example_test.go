@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/redquorum/go-redlock/adapters/prometheus"
+	redlockprom "github.com/redquorum/go-redlock/adapters/prometheus"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
