@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/port"
 )
 
@@ -104,25 +104,18 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 	assert.Empty(t, strings.TrimSpace(string(left)), "volumes are left")
 }
 
-// codeBlock matches a block of Markdown, and captures its language and its code.
-var codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
-
 // composeAddr returns the address that the manual gives for a node of docker-compose.yml.
 func composeAddr(node int) string { return fmt.Sprint("localhost:", 6381+node) }
 
 // followTheREADME runs the blocks of "Take a lock" in one shell, with other ports and another folder.
 func followTheREADME(t *testing.T, root string, env, addrs []string) {
-	readme, err := os.ReadFile("../README.md")
-	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(readme), "\n## Take a lock\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	section = strings.ReplaceAll(section, "../hello", filepath.Join(t.TempDir(), "hello"))
+	section := strings.ReplaceAll(manual.TakeALock.Text(t), "../hello", filepath.Join(t.TempDir(), "hello"))
 	for i, addr := range addrs {
 		section = strings.ReplaceAll(section, composeAddr(i), addr)
 	}
 	var script strings.Builder
 	script.WriteString("unset $(compgen -v REDLOCK_ | grep -v _PORT_); export REDLOCK_NODE_TIMEOUT=3s\n") // The machine may be busy.
-	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
+	for _, match := range manual.CodeBlock.FindAllStringSubmatch(section, -1) {
 		language, code := match[1], match[2]
 		if strings.HasPrefix(code, "package main") {
 			code = "cat >main.go <<'END'\n" + code + "END\n"

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
@@ -25,19 +26,19 @@ import (
 var accidents = flag.Bool("accidents", false, "take held locks through failovers, with the settings of the manual's recipes")
 
 // slowRecipe skips the test without -accidents, because it takes minutes and needs an idle machine.
-func slowRecipe(t *testing.T, heading string) *recipe {
+func slowRecipe(t *testing.T, section manual.Section) *recipe {
 	t.Helper()
 	if !*accidents {
 		t.Skip("make accidents runs this")
 	}
-	return readRecipe(t, heading)
+	return readRecipe(t, section)
 }
 
 func TestARecipeKeepsLocksThroughFailoversByDNS(t *testing.T) {
 	t.Parallel()
-	r := slowRecipe(t, "A failover by DNS")
+	r := slowRecipe(t, manual.DNSRecipe)
 	const promotion = 15 * time.Second // as the recipe allows for
-	settings := append(readRecipe(t, "One Redis").settings(), "requirepass PASSWORD", "masterauth PASSWORD")
+	settings := append(readRecipe(t, manual.OneRedisRecipe).settings(), "requirepass PASSWORD", "masterauth PASSWORD")
 	g, err := r.lab.Group("", 1, 0, settings...)
 	require.NoError(t, err)
 	first, second := g.Master, g.Replicas[0]
@@ -62,7 +63,7 @@ func TestARecipeKeepsLocksThroughFailoversByDNS(t *testing.T) {
 
 func TestARecipeKeepsLocksThroughFailoversBehindSentinels(t *testing.T) {
 	t.Parallel()
-	r := slowRecipe(t, "Sentinels")
+	r := slowRecipe(t, manual.SentinelsRecipe)
 	data, sentinels := r.startSentinels()
 	r.holdThrough(func() {
 		r.order(sentinels[0], "SENTINEL FAILOVER mymaster")
@@ -78,7 +79,7 @@ func TestARecipeKeepsLocksThroughFailoversBehindSentinels(t *testing.T) {
 
 func TestARecipeKeepsLocksThroughFailoversInACluster(t *testing.T) {
 	t.Parallel()
-	r := slowRecipe(t, "Redis Cluster")
+	r := slowRecipe(t, manual.ClusterRecipe)
 	var replicas []*servers.Server
 	for _, shard := range r.startCluster().Shards {
 		replicas = append(replicas, shard.Replicas...)
@@ -90,7 +91,7 @@ func TestARecipeKeepsLocksThroughFailoversInACluster(t *testing.T) {
 
 func TestARecipeKeepsLocksThroughTheRestartAndCrashOfIndependentServers(t *testing.T) {
 	t.Parallel()
-	r := slowRecipe(t, "Three independent servers")
+	r := slowRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
 	r.holdThrough(func() {
 		require.NoError(t, three[0].Restart())

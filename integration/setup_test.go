@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/certs"
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -44,7 +45,7 @@ type verdict struct {
 
 func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	t.Parallel()
-	r := readRecipe(t, "One Redis")
+	r := readRecipe(t, manual.OneRedisRecipe)
 	authority, err := certs.New("127.0.0.1")
 	require.NoError(t, err)
 	for name, pem := range authority.Files {
@@ -72,14 +73,14 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 		assert.Regexp(c, `0 errors, 0 warnings, 0 infos(?s:.*)loss of a server +no\n(  one holder at a time .* yes\n){4}assumes `, printed)
 	}, eventually, time.Second)
 
-	byDNS := readRecipe(t, "A failover by DNS")
+	byDNS := readRecipe(t, manual.DNSRecipe)
 	byDNS.dir, byDNS.local = r.dir, r.local
 	byDNS.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
 	t.Parallel()
-	r := readRecipe(t, "Sentinels")
+	r := readRecipe(t, manual.SentinelsRecipe)
 	r.startSentinels()
 	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
 }
@@ -110,7 +111,7 @@ func (r *recipe) startSentinels() (data, sentinels []*servers.Server) {
 
 func TestTheRecipeForAClusterWorks(t *testing.T) {
 	t.Parallel()
-	r := readRecipe(t, "Redis Cluster")
+	r := readRecipe(t, manual.ClusterRecipe)
 	r.startCluster()
 	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
 }
@@ -124,7 +125,7 @@ func (r *recipe) startCluster() *servers.Cluster {
 
 func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
 	t.Parallel()
-	r := readRecipe(t, "Three independent servers")
+	r := readRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
 	r.follow(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
 	require.NoError(t, three[0].Kill())
@@ -149,35 +150,12 @@ func numbered(host string, addrs []string) *strings.Replacer {
 	return strings.NewReplacer(host+"1", addrs[0], host+"2", addrs[1], host+"3", addrs[2])
 }
 
-func readRecipe(t *testing.T, heading string) *recipe {
+func readRecipe(t *testing.T, section manual.Section) *recipe {
 	t.Helper()
-	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: blocksOf(t, "setup.md", heading)}
+	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: section.Blocks(t)}
 	r.lab.Untuned = true
 	return r
 }
-
-// blocksOf returns the code blocks in a section of a page, by their language.
-func blocksOf(t *testing.T, page, heading string) map[string][]string {
-	t.Helper()
-	_, section, found := strings.Cut(readUnindented(t, "docs/"+page), "## "+heading+"\n")
-	require.True(t, found, heading)
-	section, _, _ = strings.Cut(section, "\n##")
-	blocks := map[string][]string{}
-	for _, match := range codeBlock.FindAllStringSubmatch(section, -1) {
-		blocks[match[1]] = append(blocks[match[1]], match[2])
-	}
-	return blocks
-}
-
-// readUnindented returns a page in which the code blocks of lists begin their lines, as others do.
-func readUnindented(t *testing.T, page string) string {
-	t.Helper()
-	content, err := os.ReadFile(filepath.Join("..", page))
-	require.NoError(t, err)
-	return unindent(string(content))
-}
-
-func unindent(text string) string { return regexp.MustCompile(`(?m)^ +`).ReplaceAllString(text, "") }
 
 // settings returns the lines of the recipe's redis.conf.
 func (r *recipe) settings() []string { return strings.Split(r.blocks["conf"][0], "\n") }
@@ -215,12 +193,11 @@ func (r *recipe) follow(want verdict) {
 
 // buildProgram builds the README's program with its call of NewFromEnv. Its work is to inspect its own lock, and to wait for the end of its input.
 func (r *recipe) buildProgram() {
-	readme, err := os.ReadFile("../README.md")
-	require.NoError(r.t, err)
-	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(string(readme))
+	readme := manual.TakeALock.Text(r.t)
+	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(readme)
 	require.NotNil(r.t, parts, "the README has no program")
-	fromEnv := regexp.MustCompile(`\tlocker, err := redlock.NewFromEnv.*\n`).Find(readme)
-	source := strings.Replace(parts[1], `"time"`, `"os"; "os/exec"`, 1) + string(fromEnv) + parts[2] + `
+	fromEnv := regexp.MustCompile(`\tlocker, err := redlock.NewFromEnv.*\n`).FindString(readme)
+	source := strings.Replace(parts[1], `"time"`, `"os"; "os/exec"`, 1) + fromEnv + parts[2] + `
 		work := exec.CommandContext(ctx, "sh", "-c", "redlock inspect account:42 && exec cat")
 		work.Stdin, work.Stdout, work.Stderr = os.Stdin, os.Stdout, os.Stderr
 		return work.Run()` + parts[3]

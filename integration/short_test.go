@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
@@ -21,9 +22,9 @@ import (
 // lockTimes are the TTL and the failover guard of one of the manual's recipes.
 type lockTimes struct{ ttl, guard time.Duration }
 
-func timesOfRecipe(t *testing.T, heading string) lockTimes {
+func timesOfRecipe(t *testing.T, section manual.Section) lockTimes {
 	t.Helper()
-	r := readRecipe(t, heading)
+	r := readRecipe(t, section)
 	r.local = strings.NewReplacer()
 	return lockTimes{ttl: r.duration("TTL"), guard: r.duration("FAILOVER_GUARD")}
 }
@@ -41,7 +42,7 @@ func (times lockTimes) newLocker(t *testing.T, addr string) *redlock.Locker {
 
 func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *testing.T) {
 	t.Parallel()
-	short, long := timesOfRecipe(t, "Short locks"), timesOfRecipe(t, "One Redis")
+	short, long := timesOfRecipe(t, manual.ShortRecipe), timesOfRecipe(t, manual.OneRedisRecipe)
 	cases := []struct {
 		name          string
 		holder, rival lockTimes

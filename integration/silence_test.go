@@ -6,13 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -63,10 +63,7 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 		require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs jq")
 		t.Skip("no jq here")
 	}
-	page, err := os.ReadFile("../docs/reference.md")
-	require.NoError(t, err)
-	line := string(regexp.MustCompile(`(?m)^redlock check --json \|.*$`).Find(page))
-	require.NotEmpty(t, line)
+	line := strings.TrimSpace(manual.DeploymentGate.Text(t))
 
 	const guard = "REDLOCK_FAILOVER_GUARD=10s "
 	for name, test := range map[string]struct {

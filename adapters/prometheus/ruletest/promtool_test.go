@@ -4,10 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/manual"
 )
 
 // The other tests run the expressions. promtool also runs Prometheus's own timing of alerts, and the
@@ -22,13 +23,11 @@ func TestPromtoolAcceptsTheRulesAndSeesThemFire(t *testing.T) {
 		require.NoError(t, err)
 		return text
 	}
-	documented := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(read("../../../docs/alerts.md"))
-	require.NotNil(t, documented)
 	promtool := exec.CommandContext(t.Context(), "promtool", "test", "rules", "cases.yml")
 	promtool.Dir = t.TempDir()
 	for name, text := range map[string][]byte{
 		"alerts.yml": read("../alerts.yml"),
-		"manual.yml": documented[1],
+		"manual.yml": []byte(manual.RuleForSpares.Text(t)),
 		"cases.yml":  read("testdata/promtool.yml"),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, name), text, 0o600))
