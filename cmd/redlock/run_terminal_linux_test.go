@@ -137,11 +137,15 @@ func TestCtrlZStopsTheCommandAndGivesTheTerminalBack(t *testing.T) {
 }
 
 // A Ctrl-Z right after fg discards the SIGCONT that redlock has not read, and a second SIGCONT would cancel the Ctrl-Z.
+//
+// The command first waits for a signal that redlock passes back. During a slow start, redlock continues a
+// stopped command and then stops it again, which would merge the first two rounds.
 func TestCtrlZRightAfterFgIsNotLost(t *testing.T) {
 	t.Parallel()
 	const rounds = 20
 	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
-"$R" run job -- sh -c 'for i in $(seq 20); do kill -TSTP 0; done; exit 4'
+"$R" run job -- sh -c 'trap attended=yes USR1; kill -USR1 $PPID; until [ "$attended" ]; do sleep 0.05; done
+	for i in $(seq 20); do kill -TSTP 0; done; exit 4'
 `+strings.Repeat("echo stopped with $?; fg >/dev/null\n", rounds)+"exit $?")
 	assert.Equal(t, 4, p.status())
 	screen.await("stopped with 147", rounds)

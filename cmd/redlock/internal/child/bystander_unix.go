@@ -18,7 +18,7 @@ type bystander struct {
 	*helper
 	unread    int           // replies that were too late for their request
 	unmatched signalCounts  // the group's signals whose copies we have not read yet
-	countedAt [32]time.Time // when each count last grew
+	countedAt [32]time.Time // when each count last grew, plus any time that has been discounted
 }
 
 // signalCounts has a number for each signal.
@@ -68,6 +68,16 @@ func (w *bystander) update() {
 			w.unmatched[s] += n
 			w.countedAt[s] = now
 		}
+	}
+}
+
+// discountTimeSince keeps the counts from ageing while we were busy, and so could not read their copies.
+// On an overloaded machine, passing one signal on can take seconds. The SIGCONT of fg would then count as
+// sent to us alone, and cancel the Ctrl-Z that has followed it.
+func (w *bystander) discountTimeSince(began time.Time) {
+	busy := time.Since(began)
+	for s := range w.countedAt {
+		w.countedAt[s] = w.countedAt[s].Add(busy)
 	}
 }
 

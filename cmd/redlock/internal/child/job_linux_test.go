@@ -4,7 +4,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -51,4 +53,23 @@ func TestOfTheProcessesThatAreNewerThanAListOnlyOrphansAreAdded(t *testing.T) {
 	assert.Equal(t, []int{orphan.Process.Pid}, added)
 	require.NoError(t, in.Close())
 	require.NoError(t, orphan.Wait())
+}
+
+func TestASignalToTheGroupIsStillMatchedAfterAnotherTookLongToHandle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &bystander{helper: new(helper)} // Without pipes, it reports no further signal.
+		w.unmatched[syscall.SIGCONT] = 1
+		w.countedAt[syscall.SIGCONT] = time.Now()
+
+		j := &job{bystander: w, tty: new(terminal), suspension: suspension{halted: true}}
+		j.TimeLeft = func() time.Duration {
+			time.Sleep(2 * together) // The process lacks CPU.
+			return 0
+		}
+		j.handleSignal(syscall.SIGTTIN, false)
+		assert.True(t, w.match(syscall.SIGCONT))
+
+		time.Sleep(2 * together)
+		assert.False(t, w.match(syscall.SIGCONT), "a count must still expire while redlock is idle")
+	})
 }
