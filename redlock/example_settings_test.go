@@ -17,6 +17,8 @@ import (
 //
 //	export REDLOCK_NODES=redis1:6379,redis2:6379,redis3:6379
 //	export REDLOCK_RESTART_GUARD=10s REDLOCK_TTL=10s REDLOCK_WAIT_FOR_GUARD=true
+//
+// The last one makes calls wait out the pause of new servers. Leave it out if they must fail quickly.
 func ExampleNewFromEnv() {
 	locker, err := redlock.NewFromEnv(redlock.WithLogger(slog.Default()))
 	if err != nil {
@@ -59,6 +61,10 @@ func ExampleWithPrevious() {
 
 	nodes.Node(0).Set("order:7", "the token of an old process", time.Minute)
 	_, err = locker.TryAcquire(context.Background(), "order:7")
-	fmt.Println("taken:", errors.Is(err, redlock.ErrTaken))
-	// Output: taken: true
+	if !errors.Is(err, redlock.ErrTaken) {
+		fmt.Println(err) // Servers that have just started give ErrNoQuorum until their pause is over.
+		return
+	}
+	fmt.Println("the old process keeps its lock")
+	// Output: the old process keeps its lock
 }
