@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -47,18 +46,30 @@ func (r listReader) hints(l *List) (h poolhooks.Hints) {
 		}
 		h.ClientCertificate = fmt.Sprintf("if the server wants a client certificate, see %s and %s", r.labelOf(TLSCert), r.labelOf(TLSKey))
 
-		if r.isMoving() && slices.ContainsFunc(ofTLS, r.isInherited) {
-			h.Plaintext = inheritedTLS
-			h.ServerCertificate += "; " + inheritedTLS
+		if inherited := r.inheritedTLSHint(); inherited != "" {
+			h.Plaintext = inherited
+			h.ServerCertificate += "; " + inherited
 		}
 	}
 	return h
 }
 
-const inheritedTLS = "the TLS settings apply to both lists, unless the previous one has its own, such as REDLOCK_PREVIOUS_TLS_CA, which may be empty"
+// inheritedTLSHint names the companions of the TLS settings that both lists of a move take, although
+// they may be meant for one. It returns "" if there are none.
+func (s *Source) inheritedTLSHint() string {
+	var companions []string
+	for _, setting := range ofTLS {
+		if s.isMoving() && s.Has(setting) && !s.GivesPrevious(setting) {
+			companions = append(companions, Variable(Previous+setting))
+		}
+	}
 
-// isInherited reports whether the previous list takes a setting from the current one.
-func (s *Source) isInherited(setting string) bool { return s.Has(setting) && !s.GivesPrevious(setting) }
+	if companions == nil {
+		return ""
+	}
+	return "the TLS settings apply to both lists; to exempt the previous list, set " + strings.Join(companions, " and ") +
+		" to the empty string; to exempt the new list, move the values there"
+}
 
 // loginHint says where the login comes from. It does not depend on the password's characters, so that it
 // gives nothing away.

@@ -13,7 +13,7 @@ import (
 const (
 	finishMove = "finish the move soon; if the new list is safe, this risk ends with the last client that lacks it, and with that client's locks"
 	keepCache  = "finish the move soon; unless the new list has this server too, leave its eviction as it is, " +
-		"but first change a policy volatile-ttl to volatile-lru, because it evicts locks before other keys"
+		"except that volatile-ttl, which evicts locks first, must become volatile-lru before you deploy"
 	inheritedGuard = "pass --previous-failover-guard 0 --previous-restart-guard 0 if the clients of the previous list have no guard, " +
 		"because it inherits those of the new list; otherwise, "
 )
