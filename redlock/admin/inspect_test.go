@@ -265,7 +265,8 @@ func TestCloseReturnsAfterACallHasPanicked(t *testing.T) {
 		"Check":   func(a *admin.Admin) { _, _ = a.Check(unset) },
 		"Watch":   func(a *admin.Admin) { _, _ = a.Watch(unset, "") },
 		"the body of a loop over List": func(a *admin.Admin) {
-			for range a.List(context.Background(), "") {
+			for _, err := range a.List(context.Background(), "") { //nolint:usetesting // The context of t is outside the bubble.
+				require.NoError(t, err)
 				panic("a bug of the program")
 			}
 		},

@@ -1,6 +1,6 @@
 // Package manual gives tests the parts of the manual that they run or check.
 //
-// A [Section], [Snippet] or [Passage] can only be declared in parts.go, and a quick test looks each one
+// A [Section], [Table], [Snippet] or [Passage] can only be declared in parts.go, and a quick test looks each one
 // up. So "make test" reports a missing part, even if only a test on real servers needs it. Parts are
 // found by their headings and their code, so that sentences can be reworded.
 package manual
@@ -74,9 +74,13 @@ func (s Section) Blocks(tb testing.TB) map[string][]string {
 	return blocks
 }
 
-// Rows returns the cells of the section's first table, without its head.
-func (s Section) Rows(tb testing.TB) (rows [][]string) {
+// A Table is the first table of a section.
+type Table struct{ section Section }
+
+// Rows returns its cells, without its head.
+func (t Table) Rows(tb testing.TB) (rows [][]string) {
 	tb.Helper()
+	s := t.section
 	body := regexp.MustCompile(`(?m)^\|-[-:|]+\n((?:\|.*\n)+)`).FindStringSubmatch(s.Text(tb))
 	require.NotNil(tb, body, "tests need a table in the section %q of %s", s.heading, s.page)
 
@@ -104,7 +108,7 @@ func (s Snippet) Text(tb testing.TB) string {
 	return ""
 }
 
-// A Passage is code that is no whole block. It is the group of a pattern's first match on a page.
+// A Passage is any other part, such as inline code or a list. It is the group of a pattern's first match on a page.
 type Passage struct {
 	page    Page
 	pattern string
