@@ -68,7 +68,7 @@ func (s *Source) inheritedTLSHint() string {
 		return ""
 	}
 	return "the TLS settings apply to both lists; to exempt the previous list, set " + strings.Join(companions, " and ") +
-		" to the empty string; to exempt the new list, move the values there"
+		" to the empty string; to exempt the new list, move the values to those variables"
 }
 
 // loginHint says where the login comes from. It does not depend on the password's characters, so that it
