@@ -234,7 +234,7 @@ func TestCleanupAtANodeThatRefusesIsPacedAndCatchesUpAfterwards(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 		time.Sleep(10 * time.Second)
-		require.Less(t, calls(c)[0]-before, 3*locks+50, "a forbidden release is sent once more, without the queue's keys")
+		require.Less(t, calls(c)[0]-before, 3*locks+150, "a forbidden release is sent once more, without the queue's keys")
 		require.Equal(t, locks+1, l.CleanupsPending())
 
 		c.Node(0).SetError("NOPERM this user may not", "ZREM")

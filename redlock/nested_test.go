@@ -53,8 +53,7 @@ func TestAWaitUnderALockGoesOnIfItCanSucceed(t *testing.T) {
 	})
 }
 
-// During a move from one master to five nodes that include it, a process locks one name twice. Here
-// the old master is also where the waiters for the five nodes queue.
+// During a move from one master to five nodes that include it, a process locks one name twice.
 func TestAnInnerLockDoesNotQueueBehindTheWaitersForTheOuterOne(t *testing.T) {
 	for _, rivals := range []string{"old", "new"} {
 		for _, opts := range [][]redlock.LockOption{nil, {redlock.WithMaxWait(time.Hour)}} {
@@ -68,7 +67,7 @@ func TestAnInnerLockDoesNotQueueBehindTheWaitersForTheOuterOne(t *testing.T) {
 func lockTwice(t *testing.T, oldRivals bool, opts []redlock.LockOption) {
 	c := newCluster(t, 5)
 	inner := newLocker(t, c)
-	master := c.Node(inner.QueueNode(job))
+	master := c.Node(0)
 	onMaster := func() *redlock.Locker {
 		l, err := redlock.New([]string{master.Addr()}, redlock.WithDialer(c.Dial))
 		require.NoError(t, err)

@@ -14,13 +14,13 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// besideAStrayKey runs a test on three nodes. The one with the queue has a key that is no lock.
+// besideAStrayKey runs a test on three nodes. One of them has a key that is no lock.
 func besideAStrayKey(t *testing.T, test func(t *testing.T, c *redlocktest.Cluster, l *redlock.Locker)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		l := newLocker(t, c)
-		c.Node(l.QueueNode(job)).Set(job, "Zm9yZ290dGVuLXRva2VuLQ.gone", time.Hour)
+		c.Node(0).Set(job, "Zm9yZ290dGVuLXRva2VuLQ.gone", time.Hour)
 		test(t, c, l)
 	})
 }
@@ -73,9 +73,12 @@ func TestALoneCallerStopsYieldingToAStrayKey(t *testing.T) {
 			require.ErrorIs(t, err, redlock.ErrTaken)
 			synctest.Wait()
 			release(t, k)
-			// An impatient caller still yields for five seconds. Then there is time for 100 locks.
-			lockAgainAndAgain(t, l, 5*time.Second, patience)
-			require.Greater(t, lockAgainAndAgain(t, l, time.Second, patience), 90)
+			require.Greater(t, lockAgainAndAgain(t, l, time.Second, patience), 90, "there is time for 100")
+			lockAgainAndAgain(t, l, time.Second, patience)
+
+			before := sum(calls(c))
+			locks := lockAgainAndAgain(t, l, time.Second, patience)
+			require.LessOrEqual(t, sum(calls(c))-before, (locks+1)*(3+3), "it no longer joins a queue")
 		})
 	}
 }

@@ -59,7 +59,7 @@ func TestADistantClientTakesTurnsWithNearOnes(t *testing.T) {
 	})
 }
 
-func TestAClientCutOffFromTheQueueNeitherStarvesNorStarvesOthers(t *testing.T) {
+func TestAClientCutOffFromANodeNeitherStarvesNorStarvesOthers(t *testing.T) {
 	for _, hold := range []time.Duration{2 * roundTrip, 200 * roundTrip} {
 		for _, healthy := range []int{1, 3} {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,9 +69,8 @@ func TestAClientCutOffFromTheQueueNeitherStarvesNorStarvesOthers(t *testing.T) {
 				for range healthy {
 					lockers = append(lockers, newLocker(t, c))
 				}
-				queue := c.Node(lockers[0].QueueNode(job)).Addr()
 				cutOff := newLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-					if addr == queue {
+					if addr == c.Node(0).Addr() {
 						return nil, errTest
 					}
 					return c.Dial(ctx, network, addr)

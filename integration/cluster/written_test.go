@@ -26,7 +26,7 @@ func TestAReleaseThatAClusterRefusesCountsAsWrittenOnlyWhenItIsRepeated(t *testi
 	const name = "without a hash tag"
 	l := open(t, patience, start(t, 0).Shards[0].Master.Addr())
 	k := hold(t, l, name, redlock.WithFencing(false)) // A fencing counter would be refused first.
-	release := scripts.Release([]string{name}, k.Token(), 0).CallingNext(0, time.Second)
+	release := scripts.Release([]string{name}, k.Token(), 0).CallingNext(time.Second)
 	to := tracker{func(int, pool.Result) {}, make(chan bool, 4)}
 	node.SetOf(l).Nodes[0].Route(name).Start(pool.Call{Script: release, To: to, Began: node.SetOf(l).Clock.Elapsed()})
 	for _, want := range []bool{false, false, true} {

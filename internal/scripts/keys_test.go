@@ -45,8 +45,8 @@ func (o keyOwner) calls() []*scripts.Call {
 	}
 	return []*scripts.Call{
 		scripts.Share(o.key, "token", time.Second),
-		scripts.Release([]string{o.key}, "token", 0).CallingNext(0, time.Second),
-		scripts.ReleaseShare(o.key, "token").CallingNext(0, time.Second),
+		scripts.Release([]string{o.key}, "token", 0).CallingNext(time.Second),
+		scripts.ReleaseShare(o.key, "token").CallingNext(time.Second),
 		scripts.Look(o.key, time.Second),
 		scripts.Admit(o.key),
 		scripts.Inspect(o.key),

@@ -27,7 +27,7 @@ func ParseSurvey(reply any, keys int) ([]time.Duration, error) {
 }
 
 // PermitSuffix ends the number of a waiter in the queue of a lock that really waits for any permit
-// of a semaphore, and is in the semaphore's queue as well.
+// of a semaphore, and is in the semaphore's queue as well. It queues for the lock at one node only.
 const PermitSuffix = "p"
 
 // JoinSemaphore puts a [Waiter] into the queue, behind those that have waited longer. It stands for
@@ -69,6 +69,9 @@ type Offered struct {
 	Coming time.Duration // until the first claim of another waiter on one of the permits ends; 0: none
 	Own    []int         // the permits that the waiter that offered them shall try
 }
+
+// FoundWaiter reports whether one of the permits is now claimed for some waiter.
+func (o Offered) FoundWaiter() bool { return o.Coming > 0 || len(o.Own) > 0 }
 
 // ParseOffered reads an [Offered].
 func ParseOffered(reply any) (Offered, error) {

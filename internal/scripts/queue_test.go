@@ -35,13 +35,24 @@ func (q *queue) me(number string) string { return scripts.Waiter(q.prefix+"p", n
 
 func (q *queue) join(waiter string, waited time.Duration) scripts.Joined {
 	q.t.Helper()
-	return q.ask(scripts.Join(q.key, waiter, waited, hour, false))
+	return q.ask(scripts.Join(q.key, waiter, waited, hour, scripts.CallHead))
 }
 
-// look makes it known that others hold the lock elsewhere, or else looks whether somebody must be called.
-func (q *queue) look(elsewhere bool) scripts.Joined {
+// look calls somebody if need be.
+func (q *queue) look() scripts.Joined {
 	q.t.Helper()
-	return q.ask(scripts.Join(q.key, "", 0, hour, elsewhere))
+	return q.ask(scripts.Look(q.key, hour))
+}
+
+// hush keeps joins from calling anybody.
+func (q *queue) hush() scripts.Joined {
+	q.t.Helper()
+	return q.ask(scripts.Join(q.key, "", 0, hour, scripts.KeepQuiet))
+}
+
+func (q *queue) leave(waiter string) scripts.Joined {
+	q.t.Helper()
+	return q.ask(scripts.Leave(q.key, waiter, hour, scripts.CallHead))
 }
 
 func (q *queue) ask(call *scripts.Call) scripts.Joined {
@@ -51,12 +62,15 @@ func (q *queue) ask(call *scripts.Call) scripts.Joined {
 	joined, err := scripts.ParseJoin(reply)
 	require.NoError(q.t, err)
 	joined.Left, joined.Coming = roundUp(joined.Left), roundUp(joined.Coming)
+	for i, rival := range joined.Rivals {
+		joined.Rivals[i].Needs = roundUp(rival.Needs)
+	}
 	return joined
 }
 
-func (q *queue) release(conn redis.Conn, waited time.Duration) scripts.Released {
+func (q *queue) release(conn redis.Conn) scripts.Released {
 	q.t.Helper()
-	reply, err := q.eval(conn, scripts.Release([]string{q.key}, mine, 0).CallingNext(waited, hour))
+	reply, err := q.eval(conn, scripts.Release([]string{q.key}, mine, 0).CallingNext(hour))
 	require.NoError(q.t, err)
 	released, err := scripts.ParseRelease(reply, 1)
 	require.NoError(q.t, err)
@@ -91,30 +105,28 @@ func TestWhoHasWaitedForLongerComesFirst(t *testing.T) {
 		assert.Equal(q.t, scripts.Joined{Left: hour}, q.join(q.me("3"), hour))
 		assert.Equal(q.t, scripts.Joined{Left: hour, Before: 1}, q.join(q.me("1"), time.Minute), "who joins again keeps the place")
 		assert.Equal(q.t, 3, q.waiters())
-		assert.Equal(q.t, scripts.Released{Deleted: 1, Called: []int{0}, Coming: hour}, q.release(q.conn, 0))
+		assert.Equal(q.t, scripts.Released{Deleted: 1, Called: []int{0}, Coming: hour}, q.release(q.conn))
 		assert.Equal(q.t, "3", q.called())
-		assert.Equal(q.t, scripts.Released{Called: []int{0}, Coming: hour}, q.release(q.conn, 0), "the key was gone, and is free")
+		assert.Equal(q.t, scripts.Released{Called: []int{0}, Coming: hour}, q.release(q.conn), "the key was gone, and is free")
 		assert.Equal(q.t, "1", q.called())
 	})
 }
 
 func TestAReleaseCallsNobody(t *testing.T) {
 	onQueues(t, func(q *queue) {
-		assert.Empty(q.t, q.release(q.conn, 0), "nobody waits")
-		q.look(true) // or who joins would be called at once
+		assert.Empty(q.t, q.release(q.conn), "nobody waits")
+		q.hush() // or who joins would be called at once
 		q.join(scripts.Waiter(q.prefix+"ghost", "1", 0), hour)
-		assert.Empty(q.t, q.release(q.conn, 2*hour), "nobody has waited for long enough")
-		assert.Positive(q.t, q.do("PTTL", "redlock:queue:"+q.key), "a queue that was empty for a moment ends, too")
-		assert.Empty(q.t, q.release(q.conn, 0), "nobody receives the call")
+		assert.Empty(q.t, q.release(q.conn), "nobody receives the call")
 		q.join(q.me("1"), time.Minute)
-		assert.Empty(q.t, q.release(q.conn, hour), "the first has not waited for long enough")
 		mute, unmute := q.muted()
-		assert.Empty(q.t, q.release(mute, 0), "the user may not call")
+		assert.Empty(q.t, q.release(mute), "the user may not call")
+		assert.Positive(q.t, q.do("PTTL", "redlock:queue:"+q.key), "a queue that was empty for a moment ends, too")
 		unmute()
 		q.prepare(state{"a": "other for 1h0m0s"})
-		assert.Empty(q.t, q.release(q.conn, 0), "somebody else has the key")
+		assert.Empty(q.t, q.release(q.conn), "somebody else has the key")
 		q.do("DEL", q.key)
-		assert.Equal(q.t, []int{0}, q.release(q.conn, time.Minute).Called, "none of them has lost the first its place")
+		assert.Equal(q.t, []int{0}, q.release(q.conn).Called, "none of them has lost the first its place")
 		assert.Equal(q.t, "1", q.called())
 	})
 }
@@ -165,7 +177,7 @@ func TestAReaderGivesNoOtherReaderATurnBesideAStrayKey(t *testing.T) {
 
 func TestTheFirstIsCalledIfTheKeyIsFreeAndNobodyIsOnTheWay(t *testing.T) {
 	onQueues(t, func(q *queue) {
-		assert.Empty(q.t, q.look(false), "nobody waits")
+		assert.Empty(q.t, q.look(), "nobody waits")
 		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.join(q.me("1"), 0))
 		assert.Equal(q.t, "1", q.called())
 		other := scripts.Waiter(q.prefix+"other", "2", 0)
@@ -176,68 +188,114 @@ func TestTheFirstIsCalledIfTheKeyIsFreeAndNobodyIsOnTheWay(t *testing.T) {
 		q.forget()
 		require.NoError(q.t, q.sub.Subscribe(scripts.CallPrefix+q.prefix+"other"))
 		require.IsType(q.t, redis.Subscription{}, q.sub.Receive())
-		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.look(false), "it has not come")
+		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.look(), "it has not come")
 		assert.Equal(q.t, "2", q.called())
 		q.forget()
-		assert.Empty(q.t, q.look(true), "others hold the lock on other nodes")
-		assert.Empty(q.t, q.look(false))
+		assert.Empty(q.t, q.hush(), "others hold the lock on other nodes")
+		assert.Empty(q.t, q.look())
 		q.forget()
 		q.prepare(state{"a": "other for 1h0m0s"})
-		assert.Equal(q.t, scripts.Joined{Left: hour}, q.look(false), "somebody has come")
+		assert.Equal(q.t, scripts.Joined{Left: hour}, q.look(), "somebody has come")
 	})
 }
 
 func TestWhoHasLeftIsNotCalled(t *testing.T) {
 	onQueues(t, func(q *queue) {
-		q.look(true)
+		q.hush()
 		q.join(q.me("1"), hour)
 		q.join(q.me("2"), 0)
-		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.ask(scripts.Leave(q.key, q.me("1"), hour)), "perhaps the lock was held by who leaves")
+		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.leave(q.me("1")), "perhaps the lock was held by who leaves")
 		assert.Equal(q.t, "2", q.called())
 	})
 }
 
 func TestWhoIsCalledAndLeavesMakesRoomForTheNext(t *testing.T) {
 	onQueues(t, func(q *queue) {
-		q.look(true)
+		q.hush()
 		q.join(q.me("1"), hour)
 		q.join(q.me("2"), 0)
-		q.release(q.conn, 0)
+		q.release(q.conn)
 		assert.Equal(q.t, "1", q.called())
-		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.ask(scripts.Leave(q.key, q.me("1"), hour)))
+		assert.Equal(q.t, scripts.Joined{Called: true, Coming: hour}, q.leave(q.me("1")))
 		assert.Equal(q.t, "2", q.called())
 		q.prepare(state{"a": "other for 1h0m0s"})
-		assert.Equal(q.t, scripts.Joined{Left: hour}, q.ask(scripts.Leave(q.key, q.me("2"), hour)), "it has left because it has the lock")
+		assert.Equal(q.t, scripts.Joined{Left: hour}, q.leave(q.me("2")), "it has left because it has the lock")
+	})
+}
+
+func TestANodeThatLacksTheHoldersKeyCallsNobodyAndKeepsNobodyFromBeingCalled(t *testing.T) {
+	onQueues(t, func(q *queue) {
+		assert.Empty(q.t, q.ask(scripts.Join(q.key, q.me("1"), hour, hour, scripts.CallNobody)))
+		assert.Empty(q.t, q.ask(scripts.Leave(q.key, q.me("2"), hour, scripts.CallNobody)))
+		assert.True(q.t, q.look().Called)
+		assert.Equal(q.t, "1", q.called())
+	})
+}
+
+func TestAJoinNamesTheFirstWaiterTheOneBeforeItAndWhoIsOnTheWay(t *testing.T) {
+	onQueues(t, func(q *queue) {
+		q.prepare(state{"a": "other for 1h0m0s"})
+		q.do("ZADD", "redlock:queue:"+q.key,
+			1, scripts.Waiter(q.prefix+"p", "1", hour),
+			2, scripts.Waiter("middle", "1", 2*hour),
+			3, scripts.Waiter("last"+scripts.AtEveryNode, "1"+scripts.ReaderSuffix, 3*hour))
+		rivals := func(claim string) []scripts.Rival {
+			q.do("SET", "redlock:called:"+q.key, claim, "EX", 4*3600)
+			join := scripts.Join(q.key, scripts.Waiter("us", "1", 0), 0, hour, scripts.CallHead)
+			join.NameRivals()
+			return q.ask(join).Rivals
+		}
+
+		queued := []scripts.Rival{{Needs: hour, AtOneNode: true}, {Needs: 3 * hour}}
+		for _, noRival := range []string{"", "us", "readers 2"} {
+			assert.Equal(q.t, queued, rivals(noRival), "claim %q", noRival)
+		}
+		assert.Equal(q.t, append(queued, scripts.Rival{Needs: 4 * hour}), rivals("called"+scripts.AtEveryNode))
+		q.forget()
+	})
+}
+
+func TestAReleaseEndsTheClaimOfItsProcessUnderAnyOfItsNames(t *testing.T) {
+	onQueues(t, func(q *queue) {
+		for claim, stays := range map[string]int{"second": 0, "sec": 1} {
+			q.do("SET", "redlock:called:"+q.key, claim, "EX", 3600)
+			release := scripts.Release([]string{q.key}, mine, 0).HandingOver(hour)
+			release.EndClaim([]string{"first", "second"})
+			_, err := q.eval(q.conn, release)
+			require.NoError(q.t, err)
+			assert.EqualValues(q.t, stays, q.do("EXISTS", "redlock:called:"+q.key), "claim %q", claim)
+		}
+		q.forget()
 	})
 }
 
 func TestAWaiterHasTheTimeThatItNeeds(t *testing.T) {
 	onQueues(t, func(q *queue) {
 		for needs, want := range map[time.Duration]time.Duration{0: hour, 2 * hour: 2 * hour} {
-			q.look(true)
+			q.hush()
 			q.join(scripts.Waiter(q.prefix+"p", "1", needs), 0)
-			assert.Equal(q.t, []int{0}, q.release(q.conn, 0).Called)
+			assert.Equal(q.t, []int{0}, q.release(q.conn).Called)
 			assert.Equal(q.t, "1", q.called())
 			next := scripts.Waiter(q.prefix+"next", "1", 0)
 			assert.Equal(q.t, scripts.Joined{Coming: want}, q.join(next, 0))
-			q.ask(scripts.Leave(q.key, next, hour))
+			q.leave(next)
 		}
 	})
 }
 
 func TestWhoCannotBeCalledHasTimeToLook(t *testing.T) {
 	onQueues(t, func(q *queue) {
-		q.look(true)
+		q.hush()
 		mute := scripts.Waiter(scripts.Mute+q.prefix, "1", 3*hour)
 		q.join(mute, hour)
-		assert.Equal(q.t, []int{0}, q.release(q.conn, 0).Called)
+		assert.Equal(q.t, []int{0}, q.release(q.conn).Called)
 		next := scripts.Waiter(scripts.Mute+q.prefix+"next", "1", 0)
 		assert.Equal(q.t, scripts.Joined{Coming: 3 * hour}, q.join(next, 0))
 
-		q.look(true)
+		q.hush()
 		q.join(mute, hour)
 		assert.Equal(q.t, 1, q.join(q.me("2"), time.Minute).Before, "the first is not taken for dead")
-		q.release(q.conn, 0)
+		q.release(q.conn)
 		assert.Equal(q.t, "2", q.called(), "others need not wait for it")
 	})
 }
@@ -248,7 +306,7 @@ func TestAPatternSubscriberKeepsNoDeadWaiterAlive(t *testing.T) {
 		require.NoError(q.t, viewer.PSubscribe(scripts.CallPrefix+q.prefix+"*"))
 		require.IsType(q.t, redis.Subscription{}, viewer.Receive())
 		q.do("ZADD", "redlock:queue:"+q.key, 1, scripts.Waiter(q.prefix+"dead", "1", 0), 2, q.me("2"))
-		q.release(q.conn, 0)
+		q.release(q.conn)
 		require.Zero(q.t, q.waiters())
 		assert.Equal(q.t, "2", q.called())
 	})
@@ -266,5 +324,18 @@ func FuzzParseJoin(f *testing.F) {
 		require.GreaterOrEqual(t, joined.Left, time.Duration(0))
 		require.GreaterOrEqual(t, joined.Coming, time.Duration(0))
 		require.False(t, joined.Coming > 0 && joined.Left > 0)
+	})
+}
+
+func FuzzRivals(f *testing.F) {
+	for _, name := range []string{"", "process 7", "process+ 1r 7", "process+ 1p 7", "a b 99999999999999999999", "a b -1"} {
+		f.Add([]byte(name))
+	}
+	f.Fuzz(func(t *testing.T, name []byte) {
+		joined, err := scripts.ParseJoin([]any{int64(1), int64(-2), int64(0), int64(0), name})
+		require.NoError(t, err, "a strange entry must not keep others from queueing")
+		for _, rival := range joined.Rivals {
+			require.GreaterOrEqual(t, rival.Needs, time.Duration(0))
+		}
 	})
 }

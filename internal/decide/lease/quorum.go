@@ -77,6 +77,14 @@ func (l Lists) Reached(values *[MaxNodes]time.Duration) time.Duration {
 	return min(l.Current.Reached(values), l.Previous.Reached(values))
 }
 
+// Within returns the smallest value that no node of some quorum exceeds, given the value of each node.
+func (l Lists) Within(values [MaxNodes]time.Duration) time.Duration {
+	for node := range values {
+		values[node] = -values[node]
+	}
+	return -l.Reached(&values)
+}
+
 // Reached returns the largest value that a majority of the set has reached.
 func (s Set) Reached(values *[MaxNodes]time.Duration) time.Duration {
 	sorted := make([]time.Duration, 0, MaxNodes)

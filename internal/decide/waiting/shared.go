@@ -10,6 +10,7 @@ const (
 	Writer          Role = iota // an ordinary lock on one name
 	WriterOfSeveral             // an ordinary lock on several names
 	Reader                      // a shared lock
+	Permit                      // any permit of a semaphore
 )
 
 // A writer renews its bar so often, for so long. One renewal may be lost.

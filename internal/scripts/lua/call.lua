@@ -4,7 +4,7 @@
 -- and how many milliseconds it needs to come, with spaces between. A call is the number, on the channel
 -- redlock:call:<process>. If nobody receives it the process has ended, and the next waiter is called. A process whose name
 -- begins with - cannot be called. It looks by itself, usually within its time. redlock:called:<key> names the
--- process that is on the way. Empty: others hold the lock on other nodes.
+-- process that is on the way. Empty: the votes may be split, and the rivals retry by themselves.
 --
 -- pcall: a user without permission for the queues or the channels still releases.
 
@@ -14,25 +14,21 @@ local function claimant(waiter)
   return string.match(waiter, '^%S+ %d+r') or string.match(waiter, '^%S+')
 end
 
--- call_next calls the first waiter for a key, if it has waited for age microseconds. It returns how many milliseconds
--- that one has to come: timeout, or more if it needs more. 0: nobody comes.
-local function call_next(queue, called, age, timeout)
+-- call_next calls the first waiter for a key. It returns how many milliseconds that one has to come: timeout, or more
+-- if it needs more. 0: nobody comes.
+local function call_next(queue, called, timeout)
   local coming = 0
   for _ = 1, 1000 do
     local waiter, since = unpack(redis.pcall('ZPOPMIN', queue))
     if not waiter then return coming end
     local process, number, needs = string.match(waiter, '^(%S*) (%S*) (%d+)$')
     local mute = process and string.sub(process, 1, 1) == '-' -- it cannot be called
-    local early, receivers = false, 0
+    local receivers = 0
     local time = math.max(tonumber(timeout), tonumber(needs) or 0)
-    if age > 0 then
-      local now = redis.pcall('TIME')
-      early = not now.err and now[1] * 1000000 + now[2] - since < age
-    end
-    if not early and not mute then
+    if not mute then
       receivers = redis.pcall('PUBLISH', 'redlock:call:' .. (process or ''), number or '')
     end
-    if early or type(receivers) == 'table' then -- it keeps its place: somebody else may call, if we are not allowed to
+    if type(receivers) == 'table' then -- it keeps its place: somebody else may call, if we are not allowed to
       redis.pcall('ZADD', queue, since, waiter)
       redis.pcall('PEXPIRE', queue, 300000) -- the queue may have been empty
       return coming

@@ -5,7 +5,7 @@
 --       2 the waiter that asks, or ''; return: for how many ms that claim can last at most,
 --       3... join: for how many microseconds it has waited, how many callers are behind it in its
 --       process, and '1' if it is ready to look for free permits; otherwise the numbers of permits
--- Reply join and leave: that of queue for a key that never ends; then 2, only if the waiter shall
+-- Reply join and leave: that of queue for a key that never ends, but it ends in 2 if the waiter shall
 --       look for free permits
 --       offer and return: an array: how many permits went to other waiters, in how many ms the first
 --       claim of another waiter ends (0: there is none), then the permits for the waiter that asks
@@ -36,7 +36,7 @@ end
 
 if verb == 'leave' then
   drop(asker)
-  return {0, -1, 0}
+  return {0, -1, 0, 0}
 end
 if verb == 'return' and redis.call('EXISTS', queue, claims) == 0 then return {0, 0} end
 
@@ -79,7 +79,7 @@ if verb == 'join' then
     note('look', now + 50000, '50')
     return {before, -1, 0, 2}
   end
-  return {before, -1, 0}
+  return {before, -1, 0, 0}
 end
 
 local reply = {0, 0}

@@ -42,8 +42,8 @@ type lineup struct {
 	impatience float64
 	// halts is how many processes stop or crash.
 	halts int
-	// strays says that one node at a time may restart, or have keys of no holder.
-	strays bool
+	// badNode says that one node at a time may have a fault, or keys of no holder.
+	badNode bool
 }
 
 func drawLineup(r *rand.Rand) lineup {

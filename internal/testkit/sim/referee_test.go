@@ -17,17 +17,19 @@ const (
 	contendedFor = time.Second
 	// longestBackoff is how long the head of a queue may sleep.
 	longestBackoff = 5 * time.Second
+	// lateBesideABadNode is how much later than on healthy nodes a waiter may get its lock.
+	lateBesideABadNode = 50 * time.Millisecond
 
 	// maxPasses is how often one caller may overtake a waiter: once because its process has one place
 	// for all of its callers, or because readers enter together, and once more because its process
 	// has not learnt yet that others wait.
 	maxPasses = 2
 
-	// A call may cost each node an attempt and its release, a refused attempt and its cleanup, and
-	// either a survey or a writer's bar and its end.
-	scriptsPerNode = 6
-	// At the queue it may cost two joins, a leave, a recheck, an offer, and a return or an admission.
-	scriptsAtQueue = 6
+	// A call may cost each node an attempt and its release, a refused attempt and its cleanup,
+	// either a survey or a writer's bar and its end, two joins and a leave.
+	scriptsPerNode = 9
+	// It may also cost a recheck, an offer, and a return or an admission.
+	scriptsForTheNext = 3
 	// A process that waits may also send each node two bars and two rechecks a second.
 	scriptsPerSecond = 4
 )
@@ -214,7 +216,7 @@ func (c *contest) judgeTurnLocked(winner *wait) {
 	g, now := winner.by, time.Now()
 	newcomer := winner.since.Sub(g.servedAt) > contendedFor // Its process may try at once.
 	g.servedAt = now
-	if newcomer || c.strays || !c.haltedAt.IsZero() {
+	if newcomer || c.badNode || !c.haltedAt.IsZero() {
 		return
 	}
 	for _, p := range c.rivals {
@@ -265,8 +267,8 @@ func (c *contest) idleBound(s *seat, since time.Time) (bound time.Duration, why 
 	earlier, _ := slices.BinarySearchFunc(c.gaveUp, since.Add(-c.roundTrip()), time.Time.Compare)
 	bound = c.prompt() + time.Duration(len(c.gaveUp)-earlier+c.stopped)*c.wastedTurn()
 	switch {
-	case c.strays: // A waiter that joins just after the release takes the stray for a holder, until it retries.
-		return bound + 2*redlock.DefaultMaxRetryDelay, "beside one bad node"
+	case c.badNode:
+		return bound + lateBesideABadNode, "beside one bad node"
 	case !c.haltedAt.IsZero() && since.Sub(c.haltedAt) <= c.wastedTurn():
 		// The process may have halted with a wake-up or a recheck still to send.
 		return bound + c.unannounced(), "after a halt"
@@ -314,7 +316,7 @@ func (c *contest) judgeCost(healthy func()) {
 	sent, calls := totals()
 	sent, calls = sent-scriptsBefore, calls-callsBefore
 	waiting := time.Since(began).Seconds() * float64(c.processes)
-	if bound := calls*(c.nodes*scriptsPerNode+scriptsAtQueue) + int(waiting*scriptsPerSecond)*c.nodes; sent > bound {
+	if bound := calls*(c.nodes*scriptsPerNode+scriptsForTheNext) + int(waiting*scriptsPerSecond)*c.nodes; sent > bound {
 		c.violated("cost: %d calls in %v took %d scripts, but the bound is %d", calls, time.Since(began), sent, bound)
 	}
 }

@@ -35,7 +35,7 @@ func playStrays(seed uint64) *record {
 		distance:  pick(random, []time.Duration{0, 20 * time.Millisecond}),
 		work:      pick(random, []time.Duration{2 * time.Millisecond, 20 * time.Millisecond, 2 * time.Second, 2 * time.Second}),
 		rest:      pick(random, []time.Duration{0, 20 * time.Millisecond, 2 * time.Second}),
-		strays:    true,
+		badNode:   true,
 	}
 	return l.play(seed, random, func(c *contest) {
 		for _, node := range random.Perm(c.nodes) {

@@ -51,8 +51,8 @@ func (s subject) trials(name, owner string) []trial {
 	return []trial{
 		{firstFailure(&f.Scripts), scripts.Acquire(keys, value, ttl, scripts.Fencing{})},
 		{firstFailure(&f.Scripts), scripts.Renew(keys, value, 2*ttl, scripts.Fencing{})}, // or there may be nothing to do
-		{firstFailure(&f.Channels), scripts.Join(s.Key, name, 0, ttl, false)},
-		{firstFailure(&f.Channels), scripts.Leave(s.Key, name, ttl)},
+		{firstFailure(&f.Channels), scripts.Join(s.Key, name, 0, ttl, scripts.CallHead)},
+		{firstFailure(&f.Channels), scripts.Leave(s.Key, name, ttl, scripts.CallHead)},
 		{firstFailure(&f.Fencing), scripts.Acquire(keys, value, ttl, fencing)},
 		{firstFailure(&f.Scripts), scripts.Release(keys, value, 0)},
 		{firstFailure(&f.Shared), share},

@@ -1,0 +1,43 @@
+package waiting
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// This file has the rule older. With a zero [Older], [Queues] goes by its other rules alone.
+
+// olderFor is how long a process reckons with older waiters after it has last seen one.
+const olderFor = maxBackoff
+
+// Older is what a process has seen of the waiters for a key that queue at one node only, as those of
+// 0.15.0 and earlier do. It outlasts a wait, because a join can miss such a waiter, or hear of it too late.
+type Older struct {
+	needs  [lease.MaxNodes]time.Duration // for each node, how long its slowest such waiter needs to come
+	seenAt time.Duration
+}
+
+// Note takes the rivals that a node has named, and reports whether one of them is an older waiter.
+func (o *Older) Note(node int, rivals []scripts.Rival, now time.Duration) (seen bool) {
+	for _, rival := range rivals {
+		if rival.AtOneNode {
+			o.needs[node] = max(o.needs[node], min(rival.Needs, maxBackoff))
+			o.seenAt = now
+			seen = true
+		}
+	}
+	return seen
+}
+
+// IsStale reports whether the older waiters have probably gone.
+func (o *Older) IsStale(now time.Duration) bool { return now-o.seenAt >= olderFor }
+
+// needsAt returns how long the older waiters at some nodes need to come, or 0 if none is known.
+func (o *Older) needsAt(nodes lease.Set) (longest time.Duration) {
+	for node := range (nodes & lease.Everywhere).All {
+		longest = max(longest, o.needs[node])
+	}
+	return longest
+}

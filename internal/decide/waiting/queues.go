@@ -1,0 +1,210 @@
+package waiting
+
+import (
+	"math"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// Queues makes the queues of all nodes look like one, for one waiter. It takes what each node says,
+// and returns the events for the [Waiter], by the rules quorum and doubt. With a single node, each
+// reply or call is such an event.
+//
+// Set the exported fields, and call [Queues.Join] before anything else.
+type Queues struct {
+	Lists  lease.Lists
+	Random Random
+
+	lacking lease.Set // see [Queues.IfFree]
+	latest  join
+}
+
+// join is what the nodes have said since the waiter has last joined.
+type join struct {
+	claimTime time.Duration
+	doubt     time.Duration // how long the other nodes get to call, after the first has
+	older     Older
+
+	failed    lease.Set // the nodes that were not asked, or have failed
+	replied   lease.Set
+	withdrawn lease.Set // the nodes that have granted the latest attempt, and are free again
+	replies   [lease.MaxNodes]scripts.Joined
+
+	placed bool  // the waiter has been told its place
+	place  Place // what it was last told
+
+	called   lease.Set
+	removed  lease.Set     // the nodes that have certainly taken the waiter out of their queues
+	calledAt time.Duration // when the first node called
+	admitted bool          // one of the calls came from a reader that has won
+	turned   bool          // the waiter has been given its turn
+}
+
+// Join forgets what the nodes have said, because the waiter joins at some of them again.
+func (q *Queues) Join(asked lease.Set, claimTime time.Duration, older Older) {
+	// The doubt is random, or two waiters that different nodes have called would split the votes.
+	doubt := claimTime/4 + q.Random(claimTime/4+1)
+	q.latest = join{claimTime: claimTime, doubt: doubt, older: older, failed: ^asked}
+}
+
+// Refused notes which nodes have refused an attempt.
+func (q *Queues) Refused(by lease.Set) { q.lacking = ^by }
+
+// IfFree returns what a join or a leave does at a node whose key is free. A node that lacked the
+// holder's key must call nobody, or each join would cost the head an attempt.
+func (q *Queues) IfFree(node int) scripts.IfFree {
+	if q.lacking.Has(node) {
+		return scripts.CallNobody
+	}
+	return scripts.CallHead
+}
+
+// Removed returns the nodes that a winner need not leave, because their calls have removed it.
+func (q *Queues) Removed() lease.Set { return q.latest.removed }
+
+// Replied takes a node's reply to the latest join. granted says whether that node has granted the
+// waiter's latest attempt.
+func (q *Queues) Replied(node int, reply scripts.Joined, granted bool, now time.Duration) (e Event, isNews bool) {
+	j := &q.latest
+	j.replied |= 1 << node
+	j.replies[node] = reply
+	j.older.Note(node, reply.Rivals, now)
+	if granted && reply.Left == 0 {
+		j.withdrawn |= 1 << node
+	}
+
+	if reply.IsTurn() {
+		j.noteCall(node, now)
+	}
+	return q.conclude()
+}
+
+// Failed notes that the latest join has failed at a node.
+func (q *Queues) Failed(node int) (e Event, isNews bool) {
+	q.latest.failed |= 1 << node
+	return q.conclude()
+}
+
+// Called takes a node's call. admitted says that a reader has sent it to all readers in the queue.
+func (q *Queues) Called(node int, admitted bool, now time.Duration) (e Event, isNews bool) {
+	q.latest.admitted = q.latest.admitted || admitted
+	q.latest.noteCall(node, now)
+	return q.conclude()
+}
+
+func (j *join) noteCall(node int, now time.Duration) {
+	if j.called == 0 {
+		j.calledAt = now
+	}
+	j.called |= 1 << node
+
+	// A call that comes before the reply may be older than the join, which has then queued the
+	// waiter again.
+	if j.replied.Has(node) {
+		j.removed |= 1 << node
+	}
+}
+
+// InDoubtUntil returns when the waiter has its turn although calls are missing. The caller then calls
+// [Queues.EndDoubt]. inDoubt is false unless a call has come that has not led to a turn.
+func (q *Queues) InDoubtUntil() (end time.Duration, inDoubt bool) {
+	j := &q.latest
+	if j.called == 0 || j.turned {
+		return 0, false
+	}
+
+	wait := max(j.doubt, j.olderMayNeed())
+	for node := range (j.replied &^ j.called).All { // These nodes may have called a distant waiter.
+		for _, rival := range j.replies[node].Rivals {
+			if rival.Needs > muchSlower*j.claimTime {
+				wait = max(wait, rival.Needs)
+			}
+		}
+	}
+	return j.calledAt + min(wait, maxBackoff), true
+}
+
+// EndDoubt gives the waiter its turn, if some node has called it.
+func (q *Queues) EndDoubt() (e Event, isNews bool) {
+	j := &q.latest
+	if j.called == 0 || j.turned {
+		return Event{}, false
+	}
+
+	j.turned = true
+	if j.admitted {
+		return Event{Kind: Admitted}, true
+	}
+	return Event{Kind: Woken}, true
+}
+
+// conclude returns what follows from all that the nodes have said, unless the waiter knows it already.
+func (q *Queues) conclude() (e Event, isNews bool) {
+	j := &q.latest
+	pending := ^(j.replied | j.failed)
+
+	switch {
+	case j.turned:
+		return Event{}, false
+	case q.Lists.Quorum(j.called) && j.olderMayNeed() == 0:
+		return q.EndDoubt()
+	case !q.Lists.Quorum(^j.failed):
+		return Event{Kind: JoinFailed}, true
+	case !q.Lists.Quorum(j.replied):
+		return Event{}, false
+	case j.called != 0 && pending != 0:
+		// The next reply may complete the turn. If one stray key passed for a holder until then,
+		// a process without rivals would never stop yielding.
+		return Event{}, false
+	}
+	return q.tellPlace()
+}
+
+func (q *Queues) tellPlace() (e Event, isNews bool) {
+	j := &q.latest
+	var held, shared lease.Set
+	for node := range j.replied.All {
+		if j.replies[node].Left > 0 {
+			held |= 1 << node
+		}
+		if j.replies[node].Shared {
+			shared |= 1 << node
+		}
+	}
+
+	p := Place{
+		Ahead:     int(q.onQuorum(func(r *scripts.Joined) time.Duration { return time.Duration(r.Before) })),
+		TTL:       q.onQuorum(func(r *scripts.Joined) time.Duration { return r.Left }),
+		Claim:     q.onQuorum(func(r *scripts.Joined) time.Duration { return r.Coming }),
+		Withdrawn: j.withdrawn != 0,
+	}
+	if p.isFree() {
+		p.Claim = max(p.Claim, j.olderMayNeed())
+		q.lacking = 0
+	} else {
+		p.Shared = shared.MostOf(held)
+		q.lacking = ^held
+	}
+
+	isNews = !j.placed || p != j.place
+	j.placed = true
+	j.place = p
+	return Event{Kind: Joined, Place: p}, isNews
+}
+
+// onQuorum returns the least value that the replies of some quorum do not exceed.
+func (q *Queues) onQuorum(of func(*scripts.Joined) time.Duration) time.Duration {
+	var values [lease.MaxNodes]time.Duration
+	for node := range q.Lists.Size() {
+		values[node] = math.MaxInt64
+		if q.latest.replied.Has(node) {
+			values[node] = of(&q.latest.replies[node])
+		}
+	}
+	return q.Lists.Within(values)
+}
+
+// olderMayNeed returns for how long a node that has not called may be waiting for an older waiter.
+func (j *join) olderMayNeed() time.Duration { return j.older.needsAt(^(j.called | j.failed)) }

@@ -1,0 +1,239 @@
+package queue
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/decide/waiting"
+	"github.com/redquorum/go-redlock/internal/scripts"
+)
+
+// tickets are the entries of one waiter in the queues of a key, at all nodes. They pass what the
+// nodes say to [waiting.Queues], and its events to the caller that waits.
+type tickets struct {
+	client *Client
+	number string // number is that of the listener for the wake-ups.
+	events chan waiting.Event
+
+	forReader, forPermits bool
+
+	// Only the caller that waits uses these.
+	at       []ticket // at has the ticket for each node.
+	pollOnly bool     // At the latest join, no quorum could wake this process.
+
+	// mu guards the fields below. Listeners take it, so nothing may be sent while it is held.
+	mu     sync.Mutex
+	queues waiting.Queues
+	joins  int         // joins counts the joins, so that late replies to earlier ones can be dropped.
+	doubt  *time.Timer // doubt gives the turn if too few nodes call. It is nil until one has called.
+}
+
+// newTickets returns a copy of a ticket for each node. woken gets their wake-ups until [tickets.forget].
+func (q *Client) newTickets(t ticket, woken func(*tickets, wakeup)) *tickets {
+	ts := &tickets{
+		client:     q,
+		forReader:  t.suffix == scripts.ReaderSuffix,
+		forPermits: t.forPermits,
+		events:     make(chan waiting.Event, 4*len(q.set.Nodes)),
+		queues:     waiting.Queues{Lists: q.set.Lists, Random: rand.N[time.Duration]},
+	}
+	ts.number = q.wakeups.listen(func(u wakeup) {
+		if u.woken {
+			woken(ts, u)
+		} else {
+			ts.notify(waiting.Event{Kind: waiting.Resubscribed})
+		}
+	})
+
+	t.number = ts.number
+	ts.at = slices.Repeat([]ticket{t}, len(q.set.Nodes))
+	return ts
+}
+
+// forget ends the listening.
+func (ts *tickets) forget() {
+	ts.client.wakeups.forget(ts.number)
+
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.doubt != nil {
+		ts.doubt.Stop()
+	}
+}
+
+// notify does not block. What is lost is found out later.
+func (ts *tickets) notify(e waiting.Event) {
+	select {
+	case ts.events <- e:
+	default:
+	}
+}
+
+// A joining describes one join.
+type joining struct {
+	key string
+
+	// script returns the join for a ticket.
+	script func(t *ticket, claim time.Duration) *scripts.Call
+
+	// replied gets each reply, before the caller that waits can hear of it.
+	replied replyFunc
+
+	// votes are those of the waiter's latest attempt. They may be nil.
+	votes Votes
+}
+
+// join puts the waiter into the queue at each node, or keeps it there. It does not wait for the
+// nodes, and returns false if this process has no name at a quorum yet.
+func (ts *tickets) join(j joining) bool {
+	q := ts.client
+	to := ts.chooseNodes(j.key)
+	claim, older := q.ClaimTime(j.key), q.recallOlder(j.key)
+
+	ts.mu.Lock()
+	ts.joins++
+	number := ts.joins
+	ts.queues.Join(to, claim, older)
+	ts.mu.Unlock()
+
+	deliver := func(node int, reply scripts.Joined, err error) {
+		j.replied(node, reply, err)
+
+		// A node replies to the attempt before it replies to the join, so even a late vote is known.
+		granted := j.votes != nil && j.votes.Granted().Has(node)
+		ts.report(func(now time.Duration) (waiting.Event, bool) {
+			switch {
+			case number != ts.joins:
+				return waiting.Event{}, false
+			case err != nil:
+				return ts.queues.Failed(node)
+			}
+			return ts.queues.Replied(node, reply, granted, now)
+		})
+	}
+
+	for node := range ts.at {
+		t := &ts.at[node]
+		switch {
+		case to.Has(node) && q.enrol(t, j.key, node, claim):
+			q.send(node, j.key, j.script(t, claim), deliver)
+		case t.key != j.key:
+			q.leave(t, scripts.CallHead)
+		}
+	}
+	return to != 0
+}
+
+// chooseNodes returns where the waiter joins, which is a quorum or nowhere. It subscribes if need be.
+func (ts *tickets) chooseNodes(key string) lease.Set {
+	q := ts.client
+	var waking, mute lease.Set
+	for node, n := range q.set.Nodes {
+		switch q.wakeups.process(node, n.Server(key)) {
+		case "":
+		case q.wakeups.pollOnly:
+			mute |= 1 << node
+		default:
+			waking |= 1 << node
+		}
+	}
+
+	ts.pollOnly = !q.set.Lists.Quorum(waking)
+	switch {
+	case !ts.pollOnly:
+		return waking
+	case ts.forPermits: // An offer would be lost on a waiter that cannot be told which permit it is.
+		return 0
+	case q.set.Lists.Quorum(waking | mute):
+		return waking | mute
+	}
+	return 0
+}
+
+// called takes a node's call for a lock.
+func (ts *tickets) called(u wakeup) {
+	if u.admitted && !ts.forReader {
+		ts.notify(waiting.Event{Kind: waiting.Admitted}) // This is no turn, so one node may say it.
+		return
+	}
+	ts.report(func(now time.Duration) (waiting.Event, bool) { return ts.queues.Called(u.node, u.admitted, now) })
+}
+
+// report tells the queues something under the mutex, and passes their event on.
+func (ts *tickets) report(tell func(now time.Duration) (e waiting.Event, isNews bool)) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	now := ts.client.now()
+	if e, isNews := tell(now); isNews {
+		ts.notify(e)
+	}
+
+	switch end, inDoubt := ts.queues.InDoubtUntil(); {
+	case inDoubt && ts.doubt == nil:
+		ts.doubt = time.AfterFunc(end-now, ts.endDoubt)
+	case inDoubt:
+		ts.doubt.Reset(end - now)
+	case ts.doubt != nil:
+		ts.doubt.Stop()
+	}
+}
+
+func (ts *tickets) endDoubt() {
+	ts.report(func(time.Duration) (waiting.Event, bool) { return ts.queues.EndDoubt() })
+}
+
+// refused notes which nodes have refused the waiter's attempt.
+func (ts *tickets) refused(by lease.Set) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.queues.Refused(by)
+}
+
+// ifFree returns what the waiter's scripts do at a node whose key is free.
+func (ts *tickets) ifFree(node int) scripts.IfFree {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.queues.IfFree(node)
+}
+
+// leave takes the waiter out of all queues, and passes an unused turn on.
+func (ts *tickets) leave() {
+	for node := range ts.at {
+		ts.client.leave(&ts.at[node], ts.ifFree(node))
+	}
+}
+
+// leaveAsWinner takes a waiter that has the lock out of the queues that may still have it.
+func (ts *tickets) leaveAsWinner() {
+	ts.mu.Lock()
+	removed := ts.queues.Removed()
+	ts.mu.Unlock()
+
+	for node := range ts.at {
+		if !removed.Has(node) {
+			ts.client.leave(&ts.at[node], scripts.CallNobody)
+		}
+	}
+}
+
+// processes returns the names under which the waiter has last queued.
+func (ts *tickets) processes() []string {
+	var names []string
+	for _, t := range ts.at {
+		if t.process != "" {
+			names = append(names, t.process)
+		}
+	}
+	return names
+}
+
+// claim returns how long the waiter may take to come, once it has been woken.
+func (ts *tickets) claim() (longest time.Duration) {
+	for _, t := range ts.at {
+		longest = max(longest, t.claim)
+	}
+	return longest
+}
