@@ -95,7 +95,12 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 	for _, l := range all {
 		_ = pair(ctx, l, freshName())
 	}
-	name := freshName()
+	return contend(ctx, all, 0, d, addrs)
+}
+
+// contend lets clients that are connected compete for a time. It counts the commands of the nodes at addrs.
+func contend(ctx context.Context, all []locks, hold, d time.Duration, addrs []string) (contest, error) {
+	name, clients := freshName(), len(all)
 	taken := make([]atomic.Int64, clients)
 	var last, changes, failures atomic.Int64
 	limited, cancel := context.WithCancel(ctx)
@@ -115,6 +120,7 @@ func compete(ctx context.Context, open opener, clients int, d time.Duration, add
 				if last.Swap(int64(i)) != int64(i) {
 					changes.Add(1)
 				}
+				time.Sleep(hold)
 				if err := k.release(ctx); err != nil && limited.Err() == nil {
 					failures.Add(1)
 				}

@@ -23,6 +23,7 @@ var studies = []struct {
 	key, title string
 	run        func(ctx context.Context, n *nodes, quick bool, progress logf) (table, error)
 }{
+	{"bad-server", "waiters beside one bad server of three", oneBadServer},
 	{"contention-1", "many clients, one lock, one node", contestsOnOne},
 	{"contention-5", "many clients, one lock, five nodes", contestsOnFive},
 	{"tries", "simultaneous tries of a free lock", simultaneousTries},

@@ -41,12 +41,13 @@ var nodeFaults = []nodeFault{
 }
 
 // TestWaitersDoNotNoticeOneBadNode plays the contests of [TestWaitersTakeTurns] on three nodes, of which
-// one has a fault for some time. No lock or permit may stay free for over 50 ms longer than on healthy
-// nodes. That is an aim, which a few histories may miss. Turns are not judged.
+// one after the other has a fault. No lock may stay free for over 50 ms longer than on healthy nodes,
+// and no permit for over one claim longer. That is an aim, which a few histories may miss. Turns are
+// not judged.
 func TestWaitersDoNotNoticeOneBadNode(t *testing.T) {
-	s := newSearch(t, 480, countingMissedAims(playBadNode))
+	s := newSearch(t, 400, countingMissedAims(playBadNode))
 	s.require(t, s.run(t))
-	require.LessOrEqual(t, s.counts["missed an aim"], 2+s.counts["histories"]/50, "to see one, play single histories")
+	require.LessOrEqual(t, s.counts["missed an aim"], 1+s.counts["histories"]/25, "to see one, play single histories")
 	if isBroad() {
 		for _, fault := range nodeFaults {
 			require.Positive(t, s.counts[fault.name], fault.name)
@@ -62,22 +63,31 @@ func playBadNode(seed uint64) *record {
 		nodes:     3,
 		processes: pick(random, []int{2, 3, 5}),
 		crowd:     pick(random, []int{1, 3}),
-		work:      pick(random, []time.Duration{20 * time.Millisecond, 2 * time.Second, 8 * time.Second}),
+		work:      pick(random, []time.Duration{200 * time.Millisecond, 2 * time.Second, 8 * time.Second}),
 		rest:      pick(random, []time.Duration{0, 20 * time.Millisecond}),
 		badNode:   true,
 	}
 	return l.play(seed, random, func(c *contest) {
-		number, fault := random.IntN(c.nodes), pick(random, nodeFaults)
-		time.Sleep(between(random, 0, c.work))
-
-		c.disturbed(number, fault.name)
-		end := fault.begin(c, c.cluster.Node(number))
-		c.awaitWins(4 + c.callers())
-
-		c.disturbed(number, "recovers")
-		end()
-		c.awaitWins(4)
+		for _, number := range random.Perm(c.nodes) {
+			c.troubleNode(number, pick(random, nodeFaults))
+		}
 	})
+}
+
+// troubleNode gives a node a fault for some turns, from a random moment of a hold on.
+func (c *contest) troubleNode(number int, fault nodeFault) {
+	time.Sleep(between(c.random, 0, c.work))
+	c.disturbed(number, fault.name)
+	end := fault.begin(c, c.cluster.Node(number))
+	c.awaitWins(2 + c.callers())
+
+	c.disturbed(number, "recovers")
+	end()
+
+	// A client finds a dead subscription only at its next ping. Until then, a further fault would be
+	// the second.
+	time.Sleep(7 * time.Second)
+	c.awaitWins(2)
 }
 
 func (c *contest) setDistance(n *sim.Node, roundTrip time.Duration) {

@@ -11,8 +11,8 @@ import (
 )
 
 // TestAStrayKeyStallsNoWaiter plays the contests of [TestWaitersTakeTurns] while one node after the other has
-// keys that belong to no holder. Turns are not judged. A wake-up that nobody uses costs a backoff
-// here, so a few histories may miss the bound on idle time.
+// keys that belong to no holder. Turns are not judged, and a few histories may miss the bound on
+// idle time.
 func TestAStrayKeyStallsNoWaiter(t *testing.T) {
 	s := newSearch(t, 200, countingMissedAims(playStrays))
 	s.require(t, s.run(t))
