@@ -19,7 +19,7 @@ import (
 var shared = redlock.WithShared(true)
 
 // locker has the options of a peer, and runs the current code in this process. It knows all
-// servers, and so it queues at the same node as a peer does after [rollout.connect].
+// servers, and so it offers permits at the node where a peer queues after [rollout.connect].
 func (r rollout) locker(t *testing.T) *redlock.Locker {
 	t.Helper()
 	l, err := redlock.New(r.addrs, redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
