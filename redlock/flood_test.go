@@ -123,15 +123,8 @@ func TestANodeThatKeepsReplyingWithErrorsIsNotFlooded(t *testing.T) {
 						continue // In the quick run, the uses share the faults.
 					}
 					multiple := 4
-					switch joinFails := f.commands == nil || f.commands[0] == "EVAL" || f.commands[0] == "ZADD"; {
-					case f.kind.Reroutes():
+					if f.kind.Reroutes() {
 						multiple = 21
-					case name == "permits" && waits && joinFails:
-						// These waiters poll. The servers' ids are random, so all six may have their queue on the faulty node.
-						multiple = 10
-						if f.kind == refusal.NoScript {
-							multiple *= 2 // Each script is sent by its hash, and then in full.
-						}
 					}
 					got := loadUnder(t, u, waits, func(n *redlocktest.Node) { n.SetError(f.reply, f.commands...) })
 					assert.LessOrEqual(t, got.scripts, multiple*healthy.scripts+4*seconds, "%v: %+v, and %+v when healthy", f, got, healthy)

@@ -135,7 +135,7 @@ func (a *Admin) permitWaiters(ctx context.Context, permits []*Status, failed []e
 	waiters := make([]int, len(permits))
 	for i := range permits {
 		for _, r := range results[i] {
-			// All processes queue at one node, unless the list of nodes is being changed.
+			// Each process queues at every node, so a sum would count it several times.
 			if count, err := scripts.ParseSemaphore(r.Reply); err == nil {
 				waiters[i] = max(waiters[i], count)
 			}

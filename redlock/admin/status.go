@@ -216,7 +216,7 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 				key.Value = scripts.SharedMarker // Its suffix differs between nodes.
 			}
 
-			// All queue at one node, unless the list of nodes is being changed.
+			// Each waiter queues at every node, so a sum would count it several times.
 			s.Waiters = max(s.Waiters, key.Waiters)
 			s.FencingToken = max(s.FencingToken, uint64(key.Fence))
 			s.Nodes[node] = NodeStatus{

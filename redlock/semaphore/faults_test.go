@@ -14,6 +14,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
@@ -34,6 +35,39 @@ func TestAWaiterDoesNotStarveBehindManyFrozenOnes(t *testing.T) {
 		}
 		require.NoError(t, <-ended)
 	})
+}
+
+// Each process ends with its release, so no recheck makes up for an offer that has reached nobody.
+func TestANodeThatRefusesWaitersDelaysNoPermit(t *testing.T) {
+	for name, refuse := range map[string]func(*redlocktest.Node){
+		"it is full":          func(n *redlocktest.Node) { n.SetError("OOM command not allowed", "SET", "ZADD") },
+		"it forbids channels": func(n *redlocktest.Node) { n.SetError("NOPERM no channels", "SUBSCRIBE") },
+	} {
+		for bad := range 3 {
+			t.Run(fmt.Sprint(name, ", node ", bad), func(t *testing.T) {
+				synctest.Test(harness.Parallel(t), func(t *testing.T) {
+					c := harness.NewCluster(t, 3)
+					for i := range c.Len() {
+						c.Node(i).SetReplyDelay(time.Millisecond)
+					}
+					refuse(c.Node(bad))
+
+					var processes sync.WaitGroup
+					hold := 8 * time.Second
+					for range 4 {
+						l, work := harness.NewLocker(t, c), working(hold)
+						processes.Go(func() {
+							assert.NoError(t, semaphore.Do(t.Context(), l, "s", 1, work))
+							assert.NoError(t, l.Close())
+						})
+						time.Sleep(time.Second)
+						hold = 0
+					}
+					assert.Less(t, harness.Took(processes.Wait), 4*time.Second+100*time.Millisecond)
+				})
+			})
+		}
+	}
 }
 
 func TestAllWaitersOfAProcessNoticeAnOutage(t *testing.T) {

@@ -19,14 +19,25 @@ const (
 	EveryNode              // It begins at a random node, and ends after the last.
 )
 
+// Demand says what the process that offers a permit knows of other waiters.
+type Demand int
+
+// The demands.
+const (
+	Unlikely Demand = iota // The permit was free, and was held for less than a claim.
+	Possible               // It was held for long enough that waiters may have come, and sleep soundly by now.
+	Known                  // The process has met other waiters, or has queued itself.
+)
+
 // ReachOf returns the reach of the offer of a permit that its holder has released, or does not need.
-func ReachOf(lists lease.Lists, waitersLikely bool, random Random) Reach {
+func ReachOf(lists lease.Lists, demand Demand, random Random) Reach {
 	switch {
 	case lists.Moving(): // A waiter that has only one of the lists is missing at the other nodes.
 		return EveryNode
-	case !waitersLikely:
+	case demand == Unlikely:
 		return OneNode
-	case random(everyNodeOneIn) == 0: // A waiter that is cut off from the first node must not starve.
+	case demand == Known && random(everyNodeOneIn) == 0:
+		// Others may keep the first node's queue filled, and a waiter that is cut off from it must not starve.
 		return EveryNode
 	}
 	return AQuorum

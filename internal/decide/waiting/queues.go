@@ -12,7 +12,7 @@ import (
 // and returns the events for the [Waiter], by the rules quorum and doubt. With a single node, each
 // reply or call is such an event.
 //
-// Set the exported fields, and call [Queues.Join] before anything else.
+// Set the exported fields first.
 type Queues struct {
 	Lists  lease.Lists
 	Random Random
@@ -27,7 +27,7 @@ type join struct {
 	doubt     time.Duration // how long the other nodes get to call, after the first has
 	older     Older
 
-	failed    lease.Set // the nodes that were not asked, or have failed
+	failed    lease.Set // the nodes that were not asked, have failed, or can no longer call
 	replied   lease.Set
 	withdrawn lease.Set // the nodes that have granted the latest attempt, and are free again
 	replies   [lease.MaxNodes]scripts.Joined
@@ -85,6 +85,13 @@ func (q *Queues) Replied(node int, reply scripts.Joined, granted bool, now time.
 func (q *Queues) Failed(node int) (e Event, isNews bool) {
 	q.latest.failed |= 1 << node
 	return q.conclude()
+}
+
+// Unsubscribed notes that a node can no longer call the waiter. That matters only if it leaves no
+// quorum. Otherwise one crash would make all waiters of a process join the other nodes at once.
+func (q *Queues) Unsubscribed(node int) (e Event, isNews bool) {
+	q.latest.failed |= 1 << node
+	return Event{Kind: Resubscribed}, !q.Lists.Quorum(^q.latest.failed)
 }
 
 // Called takes a node's call. admitted says that a reader has sent it to all readers in the queue.

@@ -25,6 +25,8 @@ type nodes struct {
 
 var reaches = map[string]waiting.Reach{"one": waiting.OneNode, "quorum": waiting.AQuorum, "every": waiting.EveryNode}
 
+var demands = map[string]waiting.Demand{"unlikely": waiting.Unlikely, "possible": waiting.Possible, "known": waiting.Known}
+
 func setFlag(set *lease.Set) func(string) error {
 	return func(digits string) error {
 		*set = 0
@@ -59,7 +61,7 @@ func (n *nodes) play(t *testing.T, words []string) string {
 	f.Func("older", "", rivalFlag(&reply, true))
 	node, reach := f.Int("at", 0, ""), f.String("reach", "", "")
 	granted, admitted := f.Bool("granted", false, ""), f.Bool("admitted", false, "")
-	likely, lowest := f.Bool("likely", false, ""), f.Bool("lowest-draw", false, "")
+	demand, lowest := f.String("demand", "", ""), f.Bool("lowest-draw", false, "")
 	require.NoError(t, f.Parse(words[1:]))
 	q.Random = draw(*lowest)
 
@@ -75,6 +77,8 @@ func (n *nodes) play(t *testing.T, words []string) string {
 		return describe(q.Replied(*node, reply, *granted, n.now))
 	case "fail":
 		return describe(q.Failed(*node))
+	case "unsubscribe":
+		return describe(q.Unsubscribed(*node))
 	case "call":
 		return describe(q.Called(*node, *admitted, n.now))
 	case "doubt":
@@ -91,7 +95,7 @@ func (n *nodes) play(t *testing.T, words []string) string {
 	case "older-stale":
 		return fmt.Sprint(n.older.IsStale(n.now))
 	case "reach":
-		return nameOf(waiting.ReachOf(q.Lists, *likely, q.Random))
+		return nameOf(waiting.ReachOf(q.Lists, demands[*demand], q.Random))
 	case "offer":
 		n.offer = waiting.NewOffer(q.Lists, []int{2, 0, 1}, reaches[*reach], q.Random)
 		return fmt.Sprint("ask ", n.offer.Next())

@@ -53,7 +53,7 @@ func (w *world) finish(r *rand.Rand) {
 	}
 	time.Sleep(settled)
 	w.nothingLeft(all)
-	if w.steady && !w.misled { // a misled client may queue at another node
+	if w.steady && !w.misled { // a misled client may queue at other servers
 		w.handOver(r)
 		w.part(r)
 		w.nothingLeft(all)

@@ -75,6 +75,3 @@ func (q *Client) order(key string, nodes lease.Set) []int {
 	}
 	return slices.SortedFunc(nodes.All, func(a, b int) int { return cmp.Compare(weights[b], weights[a]) })
 }
-
-// firstNode returns the node that comes first in the order for a key.
-func (q *Client) firstNode(key string) int { return q.order(key, q.allNodes())[0] }

@@ -41,9 +41,12 @@ func (q *Client) newTickets(t ticket, woken func(*tickets, wakeup)) *tickets {
 		queues:     waiting.Queues{Lists: q.set.Lists, Random: rand.N[time.Duration]},
 	}
 	ts.number = q.wakeups.listen(func(u wakeup) {
-		if u.woken {
+		switch {
+		case u.woken:
 			woken(ts, u)
-		} else {
+		case u.lost:
+			ts.report(func(time.Duration) (waiting.Event, bool) { return ts.queues.Unsubscribed(u.node) })
+		default:
 			ts.notify(waiting.Event{Kind: waiting.Resubscribed})
 		}
 	})
@@ -127,20 +130,10 @@ func (ts *tickets) join(j joining) bool {
 	return to != 0
 }
 
-// chooseNodes returns where the waiter joins, which is a quorum or nowhere. It subscribes if need be.
+// chooseNodes returns where the waiter joins, which is a quorum or nowhere.
 func (ts *tickets) chooseNodes(key string) lease.Set {
 	q := ts.client
-	var waking, mute lease.Set
-	for node, n := range q.set.Nodes {
-		switch q.wakeups.process(node, n.Server(key)) {
-		case "":
-		case q.wakeups.pollOnly:
-			mute |= 1 << node
-		default:
-			waking |= 1 << node
-		}
-	}
-
+	waking, mute := q.subscriptions(key)
 	ts.pollOnly = !q.set.Lists.Quorum(waking)
 	switch {
 	case !ts.pollOnly:
