@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -37,37 +38,88 @@ func TestAWaiterDoesNotStarveBehindManyFrozenOnes(t *testing.T) {
 	})
 }
 
-// Each process ends with its release, so no recheck makes up for an offer that has reached nobody.
-func TestANodeThatRefusesWaitersDelaysNoPermit(t *testing.T) {
-	for name, refuse := range map[string]func(*redlocktest.Node){
-		"it is full":          func(n *redlocktest.Node) { n.SetError("OOM command not allowed", "SET", "ZADD") },
-		"it forbids channels": func(n *redlocktest.Node) { n.SetError("NOPERM no channels", "SUBSCRIBE") },
-	} {
-		for bad := range 3 {
-			t.Run(fmt.Sprint(name, ", node ", bad), func(t *testing.T) {
-				synctest.Test(harness.Parallel(t), func(t *testing.T) {
-					c := harness.NewCluster(t, 3)
-					for i := range c.Len() {
-						c.Node(i).SetReplyDelay(time.Millisecond)
-					}
-					refuse(c.Node(bad))
-
-					var processes sync.WaitGroup
-					hold := 8 * time.Second
-					for range 4 {
-						l, work := harness.NewLocker(t, c), working(hold)
-						processes.Go(func() {
-							assert.NoError(t, semaphore.Do(t.Context(), l, "s", 1, work))
-							assert.NoError(t, l.Close())
-						})
-						time.Sleep(time.Second)
-						hold = 0
-					}
-					assert.Less(t, harness.Took(processes.Wait), 4*time.Second+100*time.Millisecond)
-				})
+// besideABadNode runs a test on three nodes, several times. The servers' ids are random, and decide
+// whether the bad node is the first to offer a permit.
+func besideABadNode(t *testing.T, name string, test func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		harness.Parallel(t)
+		for range 12 {
+			synctest.Test(t, func(t *testing.T) {
+				c := harness.NewCluster(t, 3)
+				for i := range c.Len() {
+					c.Node(i).SetReplyDelay(time.Millisecond)
+				}
+				test(t, c, c.Node(0))
 			})
 		}
+	})
+}
+
+// Each process ends with its release, so no recheck makes up for an offer that has reached nobody.
+func TestABadNodeDelaysNoPermit(t *testing.T) {
+	const hold, waiters = 8 * time.Second, 3
+	for name, begin := range map[string]func(*redlocktest.Node){
+		"it is full":          func(n *redlocktest.Node) { n.SetError("OOM command not allowed", "SET", "ZADD") },
+		"it forbids channels": func(n *redlocktest.Node) { n.SetError("NOPERM no channels", "SUBSCRIBE") },
+		"it begins to hang":   func(n *redlocktest.Node) { time.AfterFunc(hold-time.Millisecond, n.Hang) },
+	} {
+		besideABadNode(t, name, func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node) {
+			var processes sync.WaitGroup
+			start := func(work func(context.Context, *redlock.Lock) error) {
+				l := harness.NewLocker(t, c)
+				processes.Go(func() {
+					assert.NoError(t, semaphore.Do(t.Context(), l, "s", 1, work))
+					assert.NoError(t, l.Close())
+				})
+			}
+
+			begin(bad)
+			free := time.Now().Add(hold)
+			start(working(hold))
+			for range waiters {
+				time.Sleep(time.Second)
+				start(func(context.Context, *redlock.Lock) error {
+					assert.Less(t, time.Since(free), 100*time.Millisecond)
+					return nil
+				})
+			}
+			processes.Wait()
+		})
 	}
+}
+
+func TestAPermitPassesAFrozenWaiterBesideANodeThatKeepsItsKey(t *testing.T) {
+	besideABadNode(t, "MISCONF", func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node) {
+		permit, err := semaphore.Acquire(t.Context(), harness.NewLocker(t, c), "s", 1, redlock.WithTTL(time.Hour))
+		require.NoError(t, err)
+		for i := range c.Len() {
+			freezeWaiter(t, c, i)
+		}
+
+		l, got := harness.NewLocker(t, c), make(chan error)
+		go func() { got <- semaphore.Do(t.Context(), l, "s", 1, working(0)) }()
+		time.Sleep(8 * time.Second)
+
+		bad.SetError("MISCONF unable to persist to disk", "SET", "DEL", "PEXPIRE", "ZADD", "ZREM", "ZREMRANGEBYSCORE")
+		require.NoError(t, permit.Release(t.Context()))
+		assert.Less(t, harness.Took(func() { require.NoError(t, <-got) }), 200*time.Millisecond)
+		bad.SetError("")
+	})
+}
+
+// freezeWaiter puts a waiter first in a node's queue that has a subscription, but ignores its offers.
+func freezeWaiter(t *testing.T, c *redlocktest.Cluster, node int) {
+	t.Helper()
+	raw, err := c.Dial(t.Context(), "tcp", c.Node(node).Addr())
+	require.NoError(t, err)
+	conn := redis.NewConn(raw, 0, 0)
+	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
+
+	_, err = conn.Do("ZADD", "redlock:queue:s/1..1", 0, "frozen 1 50")
+	require.NoError(t, err)
+	_, err = conn.Do("SUBSCRIBE", "redlock:call:frozen")
+	require.NoError(t, err)
 }
 
 func TestAllWaitersOfAProcessNoticeAnOutage(t *testing.T) {

@@ -34,10 +34,21 @@ func (o *Older) Note(node int, rivals []scripts.Rival, now time.Duration) (seen 
 // IsStale reports whether the older waiters have probably gone.
 func (o *Older) IsStale(now time.Duration) bool { return now-o.seenAt >= olderFor }
 
-// needsAt returns how long the older waiters at some nodes need to come, or 0 if none is known.
-func (o *Older) needsAt(nodes lease.Set) (longest time.Duration) {
-	for node := range (nodes & lease.Everywhere).All {
-		longest = max(longest, o.needs[node])
+// olderMayNeed returns for how long a node that has not called may be waiting for an older waiter, or 0.
+func (j *join) olderMayNeed() (longest time.Duration) {
+	for node := range (lease.Everywhere &^ (j.called | j.failed)).All {
+		longest = max(longest, j.older.needs[node])
 	}
 	return longest
+}
+
+// aheadAmongOlder returns the waiter's place at the nodes that have older waiters. If it took itself for
+// the head, as the other nodes say, the attempts of its backoff would pass those waiters.
+func (j *join) aheadAmongOlder() (ahead int) {
+	for node := range j.replied.All {
+		if j.older.needs[node] > 0 {
+			ahead = max(ahead, j.replies[node].Before)
+		}
+	}
+	return ahead
 }

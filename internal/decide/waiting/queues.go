@@ -44,8 +44,10 @@ type join struct {
 
 // Join forgets what the nodes have said, because the waiter joins at some of them again.
 func (q *Queues) Join(asked lease.Set, claimTime time.Duration, older Older) {
-	// The doubt is random, or two waiters that different nodes have called would split the votes.
-	doubt := claimTime/4 + q.Random(claimTime/4+1)
+	// The doubt is random, or two waiters that different nodes have called would split the votes. It
+	// only gives a rival a head start, so a distant waiter needs no more of it than a near one.
+	least := min(claimTime/4, longestDoubt/2)
+	doubt := least + q.Random(least+1)
 	q.latest = join{claimTime: claimTime, doubt: doubt, older: older, failed: ^asked}
 }
 
@@ -187,6 +189,7 @@ func (q *Queues) tellPlace() (e Event, isNews bool) {
 		Claim:     q.onQuorum(func(r *scripts.Joined) time.Duration { return r.Coming }),
 		Withdrawn: j.withdrawn != 0,
 	}
+	p.Ahead = max(p.Ahead, j.aheadAmongOlder())
 	if p.isFree() {
 		p.Claim = max(p.Claim, j.olderMayNeed())
 		q.lacking = 0
@@ -212,6 +215,3 @@ func (q *Queues) onQuorum(of func(*scripts.Joined) time.Duration) time.Duration 
 	}
 	return q.Lists.Within(values)
 }
-
-// olderMayNeed returns for how long a node that has not called may be waiting for an older waiter.
-func (j *join) olderMayNeed() time.Duration { return j.older.needsAt(^(j.called | j.failed)) }

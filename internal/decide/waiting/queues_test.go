@@ -62,12 +62,13 @@ func (n *nodes) play(t *testing.T, words []string) string {
 	node, reach := f.Int("at", 0, ""), f.String("reach", "", "")
 	granted, admitted := f.Bool("granted", false, ""), f.Bool("admitted", false, "")
 	demand, lowest := f.String("demand", "", ""), f.Bool("lowest-draw", false, "")
+	ownClaim := f.Duration("claim-time", claimTime, "")
 	require.NoError(t, f.Parse(words[1:]))
 	q.Random = draw(*lowest)
 
 	switch words[0] {
 	case "join":
-		q.Join(some, claimTime, n.older)
+		q.Join(some, *ownClaim, n.older)
 		return "sent"
 	case "refuse":
 		q.Refused(some)

@@ -26,10 +26,10 @@ const (
 	maxPasses = 2
 
 	// A call may cost each node an attempt and its release, a refused attempt and its cleanup,
-	// either a survey or a writer's bar and its end, two joins and a leave.
-	scriptsPerNode = 9
-	// It may also cost a recheck, an offer, and a return or an admission.
-	scriptsForTheNext = 3
+	// either a survey or a writer's bar and its end, two joins, a leave and a recheck.
+	scriptsPerNode = 10
+	// It may also cost an offer, and a return or an admission.
+	scriptsForTheNext = 2
 	// A process that waits may also send each node two bars and two rechecks a second.
 	scriptsPerSecond = 4
 )

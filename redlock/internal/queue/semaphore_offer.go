@@ -20,11 +20,18 @@ type offer struct {
 
 	// ended gets the reply of a node that has found a waiter, or else that of the last node. A late
 	// node can make it run more than once.
-	ended func(scripts.Offered, error)
+	ended func(offered)
+}
+
+// offered is the reply with which an offer has ended.
+type offered struct {
+	scripts.Offered
+	node int
+	err  error
 }
 
 // offer sends scripts that offer permits to some nodes, one after the other, until one finds a waiter.
-func (s *Semaphore) offer(nodes lease.Set, reach waiting.Reach, script func(node int) *scripts.Call, ended func(scripts.Offered, error)) {
+func (s *Semaphore) offer(nodes lease.Set, reach waiting.Reach, script func(node int) *scripts.Call, ended func(offered)) {
 	q := s.client
 	way := waiting.NewOffer(q.set.Lists, q.order(s.Key, nodes), reach, rand.N[time.Duration])
 	offer{semaphore: s, way: way, script: script, ended: ended}.askNext()
@@ -43,7 +50,7 @@ func (o offer) askNext() {
 		inTime := overdue == nil || overdue.Stop()
 		reply, err := scripts.ParseOffered(r.Reply)
 		if reply.FoundWaiter() {
-			o.ended(reply, nil)
+			o.ended(offered{reply, node, nil})
 			return
 		}
 		if !inTime {
@@ -56,7 +63,7 @@ func (o offer) askNext() {
 		if o.way.GoesOn() {
 			o.askNext()
 		} else {
-			o.ended(reply, err)
+			o.ended(offered{reply, node, err})
 		}
 	})
 }
