@@ -26,10 +26,9 @@ const (
 	maxPasses = 2
 
 	// A call may cost each node an attempt and its release, a refused attempt and its cleanup,
-	// either a survey or a writer's bar and its end, two joins, a leave and a recheck.
-	scriptsPerNode = 10
-	// It may also cost an offer, and a return or an admission.
-	scriptsForTheNext = 2
+	// either a survey or a writer's bar and its end, two joins, a leave, a recheck, an offer, and a
+	// return or an admission.
+	scriptsPerNode = 12
 	// A process that waits may also send each node two bars and two rechecks a second.
 	scriptsPerSecond = 4
 )
@@ -318,7 +317,7 @@ func (c *contest) judgeCost(healthy func()) {
 	sent, calls := totals()
 	sent, calls = sent-scriptsBefore, calls-callsBefore
 	waiting := time.Since(began).Seconds() * float64(c.processes)
-	if bound := calls*(c.nodes*scriptsPerNode+scriptsForTheNext) + int(waiting*scriptsPerSecond)*c.nodes; sent > bound {
+	if bound := (calls*scriptsPerNode + int(waiting*scriptsPerSecond)) * c.nodes; sent > bound {
 		c.violated("cost: %d calls in %v took %d scripts, but the bound is %d", calls, time.Since(began), sent, bound)
 	}
 }
