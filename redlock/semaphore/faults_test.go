@@ -89,6 +89,27 @@ func TestABadNodeDelaysNoPermit(t *testing.T) {
 	}
 }
 
+func TestAWaiterThatCanNoLongerSubscribeFindsAFreePermit(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := harness.NewCluster(t, nodes)
+			permit, err := semaphore.Acquire(t.Context(), harness.NewLocker(t, c), "s", 1, redlock.WithTTL(time.Hour))
+			require.NoError(t, err)
+			l, got := harness.NewLocker(t, c), make(chan error)
+			go func() { got <- semaphore.Do(t.Context(), l, "s", 1, working(0), redlock.WithMaxWait(time.Minute)) }()
+			time.Sleep(time.Second)
+
+			for i := range nodes {
+				c.Node(i).SetError("NOPERM no channels", "SUBSCRIBE")
+				c.Node(i).DropConnections()
+			}
+			time.Sleep(time.Second)
+			require.NoError(t, permit.Release(t.Context()))
+			assert.Less(t, harness.Took(func() { require.NoError(t, <-got) }), 2*redlock.DefaultMaxRetryDelay)
+		})
+	}
+}
+
 func TestAPermitPassesAFrozenWaiterBesideANodeThatKeepsItsKey(t *testing.T) {
 	besideABadNode(t, "MISCONF", func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node) {
 		permit, err := semaphore.Acquire(t.Context(), harness.NewLocker(t, c), "s", 1, redlock.WithTTL(time.Hour))

@@ -9,8 +9,10 @@ import (
 
 // This file has the rule older. With a zero [Older], [Queues] goes by its other rules alone.
 
-// olderFor is how long a process reckons with older waiters after it has last seen one.
-const olderFor = maxBackoff
+const (
+	olderFor   = maxBackoff           // how long a process reckons with older waiters after it has last seen one
+	olderDoubt = 3 * time.Millisecond // the longest doubt after the call of a node that has older waiters
+)
 
 // Older is what a process has seen of the waiters for a key that queue at one node only, as those of
 // 0.15.0 and earlier do. It outlasts a wait, because a join can miss such a waiter, or hear of it too late.
@@ -42,12 +44,27 @@ func (j *join) olderMayNeed() (longest time.Duration) {
 	return longest
 }
 
-// aheadAmongOlder returns the waiter's place at the nodes that have older waiters. If it took itself for
-// the head, as the other nodes say, the attempts of its backoff would pass those waiters.
-func (j *join) aheadAmongOlder() (ahead int) {
-	for node := range j.replied.All {
+// doubtAmongOlder returns the doubt, which is short once a node with older waiters has called. That
+// node knows all waiters, and an older holder may call nowhere else.
+func (j *join) doubtAmongOlder() time.Duration {
+	for node := range j.called.All {
 		if j.older.needs[node] > 0 {
+			return min(j.doubt, olderDoubt)
+		}
+	}
+	return j.doubt
+}
+
+// aheadAmongOlder returns the waiter's place at the nodes that have older waiters. If it took itself for
+// the head, as the other nodes say, it would pass those waiters.
+func (j *join) aheadAmongOlder() (ahead int) {
+	for node := range (lease.Everywhere &^ j.failed).All {
+		switch {
+		case j.older.needs[node] == 0:
+		case j.replied.Has(node):
 			ahead = max(ahead, j.replies[node].Before)
+		default:
+			ahead = max(ahead, 1) // Only its reply can show that none of them is ahead.
 		}
 	}
 	return ahead

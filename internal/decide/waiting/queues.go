@@ -44,10 +44,8 @@ type join struct {
 
 // Join forgets what the nodes have said, because the waiter joins at some of them again.
 func (q *Queues) Join(asked lease.Set, claimTime time.Duration, older Older) {
-	// The doubt is random, or two waiters that different nodes have called would split the votes. It
-	// only gives a rival a head start, so a distant waiter needs no more of it than a near one.
-	least := min(claimTime/4, longestDoubt/2)
-	doubt := least + q.Random(least+1)
+	// The doubt is random, or two waiters that different nodes have called would split the votes.
+	doubt := claimTime/4 + q.Random(claimTime/4+1)
 	q.latest = join{claimTime: claimTime, doubt: doubt, older: older, failed: ^asked}
 }
 
@@ -124,7 +122,7 @@ func (q *Queues) InDoubtUntil() (end time.Duration, inDoubt bool) {
 		return 0, false
 	}
 
-	wait := max(j.doubt, j.olderMayNeed())
+	wait := max(j.doubtAmongOlder(), j.olderMayNeed())
 	for node := range (j.replied &^ j.called).All { // These nodes may have called a distant waiter.
 		for _, rival := range j.replies[node].Rivals {
 			if rival.Needs > muchSlower*j.claimTime {

@@ -5,8 +5,8 @@
 --       2 the waiter that asks, or ''; return: for how many ms that claim can last at most,
 --       3... join: for how many microseconds it has waited, how many callers are behind it in its
 --       process, and '1' if it is ready to look for free permits; otherwise the numbers of permits
--- Reply join and leave: that of queue for a key that never ends, but it ends in 2 if the waiter shall
---       look for free permits
+-- Reply join and leave: that of queue for a key that never ends, but with 2 in the fourth place if the waiter
+--       shall look for free permits. The only rival is the first waiter
 --       offer and return: an array: how many permits went to other waiters, in how many ms the first
 --       claim of another waiter ends (0: there is none), then the permits for the waiter that asks
 --
@@ -71,15 +71,16 @@ if verb == 'join' then
   redis.call('PEXPIRE', queue, 300000)
   redis.call('ZREM', claims, 'more ' .. asker, 'turn ' .. asker)
   if ARGV[4] ~= '0' then note('more ' .. asker, -tonumber(ARGV[4]), '10000') end
-  first()
+  local head = first()
   local before = redis.call('ZRANK', queue, asker)
+  local rival = head ~= asker and head or nil
   -- The first waiter must find what was released while nobody waited. Permits also expire, and
   -- wake-ups get lost, so some of the others look as well.
   if new and before == 0 or ARGV[5] == '1' and score('look') <= now then
     note('look', now + 50000, '50')
-    return {before, -1, 0, 2}
+    return {before, -1, 0, 2, rival}
   end
-  return {before, -1, 0, 0}
+  return {before, -1, 0, 0, rival}
 end
 
 local reply = {0, 0}

@@ -21,8 +21,9 @@ type tickets struct {
 	forReader, forPermits bool
 
 	// Only the caller that waits uses these.
-	at       []ticket // at has the ticket for each node.
-	pollOnly bool     // At the latest join, no quorum could wake this process.
+	at       []ticket  // at has the ticket for each node.
+	joined   lease.Set // joined has the nodes that the latest join has gone to.
+	pollOnly bool      // At the latest join, no quorum could wake this process.
 
 	// mu guards the fields below. Listeners take it, so nothing may be sent while it is held.
 	mu     sync.Mutex
@@ -118,11 +119,13 @@ func (ts *tickets) join(j joining) bool {
 		})
 	}
 
+	ts.joined = 0
 	for node := range ts.at {
 		t := &ts.at[node]
 		switch {
 		case to.Has(node) && q.enrol(t, j.key, node, claim):
 			q.send(node, j.key, j.script(t, claim), deliver)
+			ts.joined |= 1 << node
 		case t.key != j.key:
 			q.leave(t, scripts.CallHead)
 		}
@@ -194,6 +197,7 @@ func (ts *tickets) ifFree(node int) scripts.IfFree {
 
 // leave takes the waiter out of all queues, and passes an unused turn on.
 func (ts *tickets) leave() {
+	ts.joined = 0
 	for node := range ts.at {
 		ts.client.leave(&ts.at[node], ts.ifFree(node))
 	}
