@@ -110,12 +110,30 @@ func TestAWaiterThatCanNoLongerSubscribeFindsAFreePermit(t *testing.T) {
 	}
 }
 
+// The release calls a waiter for this very key, whose attempt overtakes it at the other nodes, or never comes.
+func TestAPermitIsOfferedSoonIfTheWaiterForItsKeyDoesNotTakeIt(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 3)
+		permit, err := semaphore.Acquire(t.Context(), harness.NewLocker(t, c), "s", 1)
+		require.NoError(t, err)
+		for i := range c.Len() {
+			freezeWaiter(t, c, i, "s/1", 5*time.Millisecond)
+		}
+
+		l, got := harness.NewLocker(t, c), make(chan error)
+		go func() { got <- semaphore.Do(t.Context(), l, "s", 1, working(0)) }()
+		time.Sleep(20 * time.Millisecond)
+		require.NoError(t, permit.Release(t.Context()))
+		assert.Less(t, harness.Took(func() { require.NoError(t, <-got) }), 25*time.Millisecond)
+	})
+}
+
 func TestAPermitPassesAFrozenWaiterBesideANodeThatKeepsItsKey(t *testing.T) {
 	besideABadNode(t, "MISCONF", func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node) {
 		permit, err := semaphore.Acquire(t.Context(), harness.NewLocker(t, c), "s", 1, redlock.WithTTL(time.Hour))
 		require.NoError(t, err)
 		for i := range c.Len() {
-			freezeWaiter(t, c, i)
+			freezeWaiter(t, c, i, "s/1..1", 50*time.Millisecond)
 		}
 
 		l, got := harness.NewLocker(t, c), make(chan error)
@@ -129,15 +147,15 @@ func TestAPermitPassesAFrozenWaiterBesideANodeThatKeepsItsKey(t *testing.T) {
 	})
 }
 
-// freezeWaiter puts a waiter first in a node's queue that has a subscription, but ignores its offers.
-func freezeWaiter(t *testing.T, c *redlocktest.Cluster, node int) {
+// freezeWaiter puts a waiter first in the queue of a key at a node. It has a subscription, but never comes.
+func freezeWaiter(t *testing.T, c *redlocktest.Cluster, node int, key string, needs time.Duration) {
 	t.Helper()
 	raw, err := c.Dial(t.Context(), "tcp", c.Node(node).Addr())
 	require.NoError(t, err)
 	conn := redis.NewConn(raw, 0, 0)
 	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
 
-	_, err = conn.Do("ZADD", "redlock:queue:s/1..1", 0, "frozen 1 50")
+	_, err = conn.Do("ZADD", "redlock:queue:"+key, 0, fmt.Sprint("frozen 1 ", needs.Milliseconds()))
 	require.NoError(t, err)
 	_, err = conn.Do("SUBSCRIBE", "redlock:call:frozen")
 	require.NoError(t, err)
