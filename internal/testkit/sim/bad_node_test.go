@@ -16,6 +16,8 @@ type nodeFault struct {
 	begin func(c *contest, n *sim.Node) (end func())
 }
 
+const refusesScripts = "refuses scripts"
+
 var nodeFaults = []nodeFault{
 	{"crashes", func(_ *contest, n *sim.Node) func() {
 		n.Stop()
@@ -29,7 +31,7 @@ var nodeFaults = []nodeFault{
 		c.setDistance(n, 100*time.Millisecond)
 		return func() { c.setDistance(n, 0) }
 	}},
-	{"refuses scripts", func(_ *contest, n *sim.Node) func() {
+	{refusesScripts, func(_ *contest, n *sim.Node) func() {
 		n.SetErrors(sim.Instead)
 		return func() { n.SetErrors(sim.NoErrors) }
 	}},
@@ -42,12 +44,12 @@ var nodeFaults = []nodeFault{
 
 // TestWaitersDoNotNoticeOneBadNode plays the contests of [TestWaitersTakeTurns] on three nodes, of which
 // one after the other has a fault. No lock may stay free for over 50 ms longer than on healthy nodes,
-// and no permit for over one claim longer. That is an aim, which a few histories may miss. Turns are
-// not judged.
+// and no permit for longer than its wasted offers take. That is an aim, which a few histories may
+// miss. Turns are not judged.
 func TestWaitersDoNotNoticeOneBadNode(t *testing.T) {
-	s := newSearch(t, 400, countingMissedAims(playBadNode))
+	s := newSearch(t, 800, countingMissedAims(playBadNode))
 	s.require(t, s.run(t))
-	require.LessOrEqual(t, s.counts["missed an aim"], 1+s.counts["histories"]/25, "to see one, play single histories")
+	require.LessOrEqual(t, s.counts["missed an aim"], 1+s.counts["histories"]/50, "to see one, play single histories")
 	if isBroad() {
 		for _, fault := range nodeFaults {
 			require.Positive(t, s.counts[fault.name], fault.name)

@@ -266,8 +266,10 @@ func (c *contest) idleBound(s *seat, since time.Time) (bound time.Duration, why 
 	earlier, _ := slices.BinarySearchFunc(c.gaveUp, since.Add(-c.roundTrip()), time.Time.Compare)
 	bound = c.prompt() + time.Duration(len(c.gaveUp)-earlier+c.stopped)*c.wastedTurn()
 	switch {
-	case c.badNode && c.prize == somePermit: // The node may offer it to a waiter that it cannot reach.
-		return bound + c.wastedTurn(), "for a permit beside one bad node"
+	case c.badNode && c.prize == somePermit:
+		// A node may offer it to a waiter that it cannot reach, and to each whose leave it has refused.
+		wasted := 1 + c.counts[refusesScripts]*c.processes
+		return bound + time.Duration(wasted)*c.wastedTurn(), "for a permit beside one bad node"
 	case c.badNode:
 		return bound + lateBesideABadNode, "beside one bad node"
 	case !c.haltedAt.IsZero() && since.Sub(c.haltedAt) <= c.wastedTurn():
