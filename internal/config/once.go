@@ -26,6 +26,10 @@ func Once(window time.Duration) (first, last LockFunc) {
 	return first, last
 }
 
+// Scheduled says of a lock with [Once] that each call is for a run of its own. An election uses such
+// locks too, and is meant to meet the same holder again and again.
+func Scheduled() LockFunc { return func(c *Lock) { c.Scheduled = true } }
+
 // Job returns the timing of a scheduled job. That of a lock without Once follows from its minimum
 // hold, and their window is positive only if that is longer than the wait.
 func (c *Lock) Job() job.Timing {

@@ -43,7 +43,7 @@ type Step struct {
 	Until time.Duration // when a Try gives up, or a Sleep ends
 	Why   Reason        // of Fail
 
-	// Thorough says that a Peek waits for slow nodes, even if [Look.IsDecided].
+	// Thorough says that a Peek waits for slow nodes, even if [Call.IsDecided].
 	Thorough bool
 }
 
@@ -158,11 +158,20 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 	return Step{Do: Peek}
 }
 
+// IsDecided reports whether the nodes that have not replied to a look cannot change its holder. A caller
+// in doubt also wants to know all nodes that have the holder's key.
+func (c *Call) IsDecided(look Look, traces []Trace) bool {
+	if look.Holder() >= 0 {
+		return c.doubt(look, traces) == 0
+	}
+	return !look.hidesHolder()
+}
+
 // Looked returns the step after a look. The traces are those of the call's attempts, oldest first.
 func (c *Call) Looked(now time.Duration, look Look, traces []Trace) Step {
 	c.note(now, look)
 	if holder := look.Holder(); holder >= 0 {
-		if c.splits = 0; c.isRun(now, look, look.Keys[holder], look.doubt(traces)) {
+		if c.splits = 0; c.isRun(now, look, look.Keys[holder], c.doubt(look, traces)) {
 			return Step{Do: Skip}
 		}
 	} else if c.last.Failure == Refused {

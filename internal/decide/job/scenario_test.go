@@ -19,7 +19,7 @@ import (
 // other settings. The retry delay is 50 to 250 ms, and a random duration is the middle of its range.
 // The token of an attempt is "own". A look has a word for each node: a token, "-" for no key, "?" for
 // no reply, "readers", "forever", or "stale" or "stale-own" for a replica's key. A doubt stays in
-// force, and is about the nodes that -maybe marks with a 1, or all. With -previous N, the last N nodes
+// force, is about the nodes that -maybe marks with a 1, or all, and may have been -withdrawn. With -previous N, the last N nodes
 // are the previous list of a caller that is moving. With -shared N, the first N of these are in its
 // current list, too.
 type scenario struct {
@@ -67,6 +67,8 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.Func("began", "", moment(&look.Began))
 	var trace job.Trace
 	f.Func("doubt", "", moment(&trace.Began))
+	f.Func("withdrawn", "", moment(&trace.Withdrawn))
+	met := f.Duration("met", 0, "how much earlier a call began that has met the same run")
 	maybe := f.String("maybe", "11111", "")
 	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
 	previous := f.Int("previous", 0, "how many nodes at the end are another list")
@@ -94,7 +96,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	look.Lists.Current = lease.First(look.Lists.Current.Len() + *shared)
 	switch words[1] {
 	case "decided":
-		return fmt.Sprint(look.IsDecided(s.traces))
+		return fmt.Sprint(s.call.IsDecided(look, s.traces))
 	case "woke":
 		return describe(s.call.Woke(now), now)
 	case "won":
@@ -111,7 +113,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	case "validity":
 		return s.call.Validity(*drift).String()
 	case "skipped":
-		if earlier, suspect := s.call.Overlap(*left, now-start); suspect {
+		if earlier, suspect := s.call.Overlap(*left, now-start, *met); suspect {
 			return fmt.Sprint("warn ", earlier)
 		}
 		return "quiet"

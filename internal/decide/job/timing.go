@@ -44,10 +44,11 @@ func (t Timing) PauseRetry() time.Duration {
 // OverlapWarning is the message for a skip that [Timing.Overlap] suspects.
 const OverlapWarning = "job skipped for an earlier run: its interval must be longer than the window, and than the job, plus the wait"
 
-// Overlap reports whether a skip is probably a mistake, given the TTL that the other run's keys have
-// left and how long the call has taken. That run began at least so much earlier than the call.
-func (t Timing) Overlap(left, took time.Duration) (earlier time.Duration, suspect bool) {
-	earlier = t.Hold() - left - took
+// Overlap reports whether a skip is probably a mistake, and by how much the other run was due earlier
+// than the call, at least. That run's keys have some TTL left, and the call has taken some time. met says
+// how much earlier another call began that has met the same run, or is 0 if none is known.
+func (t Timing) Overlap(left, took, met time.Duration) (earlier time.Duration, suspect bool) {
+	earlier = max(t.Hold()-left-took, met)
 	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
 	return earlier, earlier >= t.Window-jitter
 }

@@ -1,0 +1,45 @@
+package job
+
+import (
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+)
+
+// A Trace is what a failed attempt may have left on the nodes.
+type Trace struct {
+	Began time.Duration // Began is not 0.
+	Maybe lease.Set     // These nodes may have had its key, or may get it.
+
+	// Withdrawn is when a quorum was first known to be without its key for good. It is 0 until then.
+	Withdrawn time.Duration
+}
+
+// doubt returns when the first of the attempts began for which the look's holder may have skipped the
+// job, or 0 if there is none. The holder's client sees only its own lists, and has a majority in each.
+func (c *Call) doubt(look Look, traces []Trace) time.Duration {
+	key := look.Keys[look.Holder()]
+	on := look.having(key)
+	for _, t := range traces {
+		for list := range look.Lists.OfClient(key.Mark, on).All {
+			if on.MostOf(list) && t.Maybe.MostOf(list) && !c.isWithdrawn(t, list, look) {
+				return t.Began
+			}
+		}
+	}
+	return 0
+}
+
+// isWithdrawn applies the rule "withdrawn" to an attempt that may have had a majority of a list.
+func (c *Call) isWithdrawn(t Trace, list lease.Set, look Look) bool {
+	// A withdrawal during the look is too late: each caller of a circle could have such a one.
+	beforeLook := t.Withdrawn != 0 && t.Withdrawn < look.Began
+
+	// A rival in doubt skips for a token that stays for its wait, which may be shorter than ours.
+	brief := t.Withdrawn-t.Began < min(c.Wait, ShortestWait)
+
+	// If no node has spared the attempt, it has met an outage, and a failover may bring its key back.
+	split := list&^t.Maybe != 0
+
+	return beforeLook && brief && split
+}

@@ -1,0 +1,89 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+)
+
+// collectVotes brings the keys of a lock that has just won to the nodes beyond its quorum, if they are to
+// outlast its release. It returns a miss if the caller must not get the lock after that delay.
+//
+// Other locks leave this to [spreading], but nothing sets keys after a release. So a short job would
+// stay on a bare quorum, and one restart would let a late caller repeat it.
+func (k *Lock) collectVotes(ctx context.Context) *miss {
+	hold := k.config.Job().Hold() // For a lock that is no job, this is its minimum hold.
+	if hold == 0 || len(k.routes) == 1 {
+		return nil
+	}
+
+	// The delay takes a tenth of whatever limits the work.
+	l := k.locker
+	spare := min(hold, k.Validity()-k.config.MinValidity)
+	if deadline, ok := ctx.Deadline(); ok {
+		spare = min(spare, time.Until(deadline))
+	}
+
+	k.step(func(time.Duration) { k.collecting = true })
+	k.askOtherNodes(ctx, l.now()+spare/10)
+
+	// The process may have been paused meanwhile, so step 4 of docs/safety.md applies once more.
+	var usable bool
+	k.step(func(now time.Duration) {
+		k.collecting = false
+		usable = k.held && k.mayHandOutLocked(ctx, now)
+	})
+	if usable {
+		return nil
+	}
+
+	k.discard()
+	m := l.nothingSent("acquire", k.names)
+	if ctx.Err() != nil || l.isClosed() {
+		return m.interrupted(ctx)
+	}
+	return m.undecided("the lock was won, but too little of its validity was left when the caller could have got it")
+}
+
+// askOtherNodes waits for the votes of the prompt nodes, and goes on with the tie-break at those that
+// refuse. It returns when no node is worth another round, and at the latest at end.
+func (k *Lock) askOtherNodes(ctx context.Context, end time.Duration) {
+	l, a := k.locker, k.attempt
+
+	// A new Locker knows no round trips yet, so the time that the quorum has taken stands in for them.
+	patience := replyJitter + 2*(l.now()-a.began)
+
+	var (
+		awaited   lease.Set
+		roundTrip time.Duration
+	)
+	k.step(func(time.Duration) {
+		awaited, roundTrip = a.promptNodesLocked()
+		a.excused = ^awaited
+	})
+
+	for last := (lease.Tie{}); awaited != 0; {
+		a.awaitRest(ctx, min(patience, end-l.now()))
+
+		var tie lease.Tie
+		k.step(func(time.Duration) { tie.Rivals = a.rivalsLocked() })
+		tie.Follow(last)
+		last = tie
+
+		delay := tie.Delay(roundTrip)
+		if len(tie.Rivals) == 0 || tie.Exhausted() || l.now()+delay >= end {
+			return
+		}
+		l.await(ctx, nil, time.After(delay))
+
+		// Only the nodes that are asked again are awaited, so a silent node delays the caller once.
+		k.step(func(now time.Duration) {
+			awaited = 0
+			if k.held && ctx.Err() == nil {
+				awaited = k.repeatAttemptLocked(now, lease.Everywhere)
+			}
+			a.excused = ^awaited
+		})
+	}
+}
