@@ -231,6 +231,22 @@ func TestASkipForAnEarlierRunIsLogged(t *testing.T) {
 	}
 }
 
+// Many programs give SET NX the same value each time.
+func TestTheRunsOfAnotherLibraryAreNotTakenForOneThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		c := newCluster(t, 1)
+		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		for range 2 {
+			c.Node(0).Set(job, "1", window)
+			new(cronJob).requireRuns(t, l, false)
+			time.Sleep(2 * window)
+		}
+		require.NoError(t, l.Close())
+		require.Empty(t, log.String())
+	})
+}
+
 func TestDoOnceReportsAnErrorUnlessItHasSeenTheRunner(t *testing.T) {
 	for want, prepare := range map[string]func(*testing.T, *redlocktest.Cluster){
 		"refused":  func(_ *testing.T, c *redlocktest.Cluster) { each(c, upTo(2), (*redlocktest.Node).Stop) },

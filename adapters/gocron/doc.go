@@ -3,7 +3,7 @@
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
-//	locker, err := redlock.NewFromEnv() // with the variables that "redlock check" prints
+//	locker, err := redlock.NewFromEnv(redlock.WithLogger(slog.Default())) // "redlock check" prints the variables.
 //	...
 //	defer locker.Close()
 //	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second, // the minimum hold
@@ -50,6 +50,9 @@
 // perhaps no instance runs the job, and this package logs it at level Error (see [WithLogger]).
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
 // repeated.
+//
+// A run that hangs, is slow or was late keeps the next ones out, and their error is ErrTaken too. An
+// instance that has met that run before logs a warning to the [redlock.WithLogger] of its redlock.Locker.
 //
 // While a guard pauses new locks, a Locker waits, so the job runs late. One that is due during the
 // failover delay can run twice, once with each master. An Elector does not wait: if no instance leads,

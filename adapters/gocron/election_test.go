@@ -84,6 +84,15 @@ func TestALeaderThatHasSleptPastItsLockStartsNoJob(t *testing.T) {
 	})
 }
 
+func TestAFollowerDoesNotTakeTheLeaderForAHungJob(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		s.leader(s.connect())
+		s.elector(s.connect(redlock.WithLogger(slog.New(s))))
+		time.Sleep(time.Minute)
+		assert.Empty(t, s.logged())
+	})
+}
+
 func TestAReleaseWakesAFollower(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		leader := s.leader(s.connect())

@@ -31,6 +31,17 @@ func TestReplicasWithDifferentClocksRunAShortJobOnce(t *testing.T) {
 	})
 }
 
+func TestARunThatIsSkippedBehindAHungJobIsLogged(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, s *scene) {
+		s.start(gocron.WithDistributedLocker(s.locker(10*time.Second)), replica{every: time.Hour, takes: 90 * time.Second})
+		skipper := s.locker(10*time.Second, redlock.WithLogger(slog.New(s)))
+		s.start(gocron.WithDistributedLocker(skipper), replica{first: time.Second, every: time.Minute})
+		time.Sleep(100 * time.Second)
+		assert.Equal(t, seconds(0), s.started())
+		assert.Equal(t, []slog.Level{slog.LevelWarn}, s.logged())
+	})
+}
+
 func TestOnlyALockerWithALongWindowMayOutlastTheGuard(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		guard, long := redlock.WithFailoverGuard(10*time.Second), redlock.WithLongWindow(true)

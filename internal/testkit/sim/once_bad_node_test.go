@@ -31,10 +31,14 @@ func playLostNode(seed uint64) *record {
 	j.title += fmt.Sprintf(", minimum hold %v, new processes %v", j.byMinHold, isNew)
 
 	// A new process can finish on the near nodes before it has a connection to the others.
-	lockers := j.connect(pick(r, []int{1, 2, 2, 3, 5}), pick(r, []time.Duration{time.Millisecond, 8 * time.Millisecond}))
+	lockers := j.connect(pick(r, []int{1, 2, 2, 3, 5}), pick(r, []distances{oneHost, oneRegion, otherRegions}))
 	if !isNew {
 		j.warmUp(lockers)
 		j.troubleAndHeal(j.cluster.Node(r.IntN(j.cluster.Len())))
+	}
+	if r.IntN(4) == 0 {
+		j.log("node", "1 has the key of a loser that is slow to withdraw it")
+		j.cluster.Node(0).Store(func(s *sim.Store) { s.Set(jobName, "loser", between(r, time.Millisecond, 140*time.Millisecond)) })
 	}
 	j.callAll(lockers, pick(r, []time.Duration{0, 0, 5 * time.Millisecond}))
 
@@ -46,7 +50,7 @@ func playLostNode(seed uint64) *record {
 			j.cluster.Node(number).Start((*sim.Store).Flush)
 		}
 	}
-	j.callAll(j.connect(1, time.Millisecond), 0)
+	j.callAll(j.connect(1, oneHost), 0)
 	return j.end()
 }
 
@@ -60,7 +64,7 @@ func TestASkipIsPromptBesideABadNode(t *testing.T) {
 func playSkipBesideABadNode(seed uint64) *record {
 	j := newShortJob(seed)
 	r := j.random
-	lockers := j.connect(pick(r, []int{2, 2, 3, 5}), 2*time.Millisecond)
+	lockers := j.connect(pick(r, []int{2, 2, 3, 5}), oneHost)
 	j.warmUp(lockers)
 
 	n := j.cluster.Node(r.IntN(j.cluster.Len()))
@@ -91,7 +95,7 @@ func TestThreeCallersDoNotSkipInACircle(t *testing.T) {
 
 func playCircle(seed uint64) *record {
 	j := newShortJobOn(3, seed)
-	lockers := j.connect(3, time.Millisecond)
+	lockers := j.connect(3, oneHost)
 	j.warmUp(lockers)
 
 	// These are the earliest times of each step, on a caller's own node and on the two after it.
@@ -156,11 +160,20 @@ func newShortJobOn(nodes int, seed uint64) *shortJob {
 	return j
 }
 
+// distances are the round trips that a process can have to a node.
+type distances struct{ nearest, farthest time.Duration }
+
+var (
+	oneHost      = distances{0, time.Millisecond}
+	oneRegion    = distances{0, 8 * time.Millisecond}
+	otherRegions = distances{30 * time.Millisecond, 70 * time.Millisecond}
+)
+
 // connect starts some processes, each at its own distance from each node.
-func (j *shortJob) connect(processes int, farthest time.Duration) (callers []jobCaller) {
+func (j *shortJob) connect(processes int, d distances) (callers []jobCaller) {
 	for range processes {
 		for node := range j.cluster.Len() {
-			j.cluster.Node(node).SetDistance(j.clients, between(j.random, 0, farthest))
+			j.cluster.Node(node).SetDistance(j.clients, between(j.random, d.nearest, d.farthest))
 		}
 		callers = append(callers, jobCaller{fmt.Sprint("client ", j.clients+1), mustConnect(j.cluster, j.clients)})
 		j.clients++
