@@ -8,7 +8,7 @@ import (
 )
 
 // collectVotes brings the keys of a lock that has just won to the nodes beyond its quorum, if they are to
-// outlast its release. It returns a miss if the caller must not get the lock after that delay.
+// outlast its release. It returns a miss if the lock has ended meanwhile.
 //
 // Other locks leave this to [spreading], but nothing sets keys after a release. So a short job would
 // stay on a bare quorum, and one restart would let a late caller repeat it.
@@ -18,32 +18,39 @@ func (k *Lock) collectVotes(ctx context.Context) *miss {
 		return nil
 	}
 
-	// The delay takes a tenth of whatever limits the work.
 	l := k.locker
-	spare := min(hold, k.Validity()-k.config.MinValidity)
-	if deadline, ok := ctx.Deadline(); ok {
-		spare = min(spare, time.Until(deadline))
-	}
-
 	k.step(func(time.Duration) { k.collecting = true })
-	k.askOtherNodes(ctx, l.now()+spare/10)
+	k.askOtherNodes(ctx, l.now()+k.timeToCollect(ctx, hold))
 
-	// The process may have been paused meanwhile, so step 4 of docs/safety.md applies once more.
+	// The process may have been paused meanwhile, so step 4 of docs/safety.md applies once more. But the
+	// end of ctx must not undo the win, because rivals may have skipped their job for it.
 	var usable bool
 	k.step(func(now time.Duration) {
 		k.collecting = false
-		usable = k.held && k.mayHandOutLocked(ctx, now)
+		usable = k.held && k.mayHandOutLocked(context.WithoutCancel(ctx), now)
 	})
 	if usable {
 		return nil
 	}
 
 	k.discard()
-	m := l.nothingSent("acquire", k.names)
-	if ctx.Err() != nil || l.isClosed() {
-		return m.interrupted(ctx)
+	if l.isClosed() {
+		return &miss{abort: ErrClosed}
 	}
-	return m.undecided("the lock was won, but too little of its validity was left when the caller could have got it")
+	return l.nothingSent("acquire", k.names).undecided("the lock was won, but too little of its validity was left when the caller could have got it")
+}
+
+// timeToCollect returns a tenth of whatever limits the work, but no more than the caller is willing to wait.
+func (k *Lock) timeToCollect(ctx context.Context, hold time.Duration) time.Duration {
+	spare := min(hold, k.Validity()-k.config.MinValidity)
+	if deadline, ok := ctx.Deadline(); ok {
+		spare = min(spare, time.Until(deadline))
+	}
+
+	if k.config.MaxWait == 0 { // A try waits for no holder, but it does for the nodes.
+		return spare / 10
+	}
+	return min(spare/10, k.config.MaxWait)
 }
 
 // askOtherNodes waits for the votes of the prompt nodes, and goes on with the tie-break at those that

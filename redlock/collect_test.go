@@ -31,6 +31,7 @@ func TestTheDelayOfALastingLockIsBounded(t *testing.T) {
 		"a node hangs":       {trouble: hangs, opts: []redlock.LockOption{lasting}, want: 50 * ms},
 		"a node has a stray": {trouble: hasStray, opts: []redlock.LockOption{lasting}, want: 160 * ms},
 		"a short hold":       {trouble: hangs, opts: []redlock.LockOption{redlock.WithMinHold(100 * ms)}, want: 10 * ms},
+		"a short wait":       {trouble: hangs, opts: []redlock.LockOption{lasting, redlock.WithMaxWait(15 * ms)}, want: 15 * ms},
 		"a close deadline":   {trouble: hangs, opts: []redlock.LockOption{lasting}, deadline: 200 * ms, want: 20 * ms},
 		"little validity to spare": {
 			trouble: hangs, want: 30 * ms,
@@ -77,29 +78,40 @@ func TestALastingLockDoesNotWaitForADistantNode(t *testing.T) {
 	})
 }
 
+// A rival may have skipped the job for this win, so it would be lost if the winner gave it up.
+func TestTheEndOfItsContextStopsOnlyTheDelayOfALastingLock(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		c.Node(2).Set(job, "loser", 100*time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(30*time.Millisecond, cancel)
+
+		began := time.Now()
+		k, err := l.Acquire(ctx, job, redlock.WithMinHold(5*time.Second))
+		require.NoError(t, err)
+		require.Equal(t, 30*time.Millisecond, time.Since(began))
+
+		time.Sleep(time.Second)
+		requireHolders(t, c, k, 3)
+	})
+}
+
 // The job has not begun, so its keys must go, and leave the run to a later caller.
-func TestAJobThatIsInterruptedWhileItCollectsVotesDoesNotRun(t *testing.T) {
-	type winner struct {
-		locker  *redlock.Locker
-		machine *harness.BentClock
-		cancel  context.CancelFunc
-	}
-	for want, interrupt := range map[error]func(winner){
-		context.Canceled:    func(w winner) { w.cancel() },
-		redlock.ErrClosed:   func(w winner) { _ = w.locker.Close() },
-		redlock.ErrNoQuorum: func(w winner) { w.machine.Sleep(time.Hour) },
+func TestAJobWhoseLockEndsWhileItCollectsVotesDoesNotRun(t *testing.T) {
+	for want, interrupt := range map[error]func(*redlock.Locker, *harness.BentClock){
+		redlock.ErrClosed:   func(l *redlock.Locker, _ *harness.BentClock) { _ = l.Close() },
+		redlock.ErrNoQuorum: func(_ *redlock.Locker, machine *harness.BentClock) { machine.Sleep(time.Hour) },
 	} {
 		t.Run(want.Error(), func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
 				c, machine := newCluster(t, 3), newBentClock()
 				l := newLocker(t, c, withClock(machine))
 				c.Node(2).Set(job, "loser", 100*time.Millisecond)
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				time.AfterFunc(30*time.Millisecond, func() { interrupt(winner{l, machine, cancel}) })
+				time.AfterFunc(30*time.Millisecond, func() { interrupt(l, machine) })
 
 				began := time.Now()
-				ran, err := l.DoOnce(ctx, job, window, func(context.Context, *redlock.Lock) error { return nil })
+				ran, err := l.DoOnce(t.Context(), job, window, func(context.Context, *redlock.Lock) error { return nil })
 				require.False(t, ran)
 				require.ErrorIs(t, err, want)
 				require.Less(t, time.Since(began), 40*time.Millisecond)

@@ -51,8 +51,9 @@
 // With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
 // repeated.
 //
-// A run that hangs, is slow or was late keeps the next ones out, and their error is ErrTaken too. An
-// instance that has met that run before logs a warning to the [redlock.WithLogger] of its redlock.Locker.
+// A run that hangs, is slow or was delayed by a pause keeps the next ones out, and their error is
+// ErrTaken too. An instance that has met that run at least a minimum hold earlier logs a warning to
+// the [redlock.WithLogger] of its redlock.Locker.
 //
 // While a guard pauses new locks, a Locker waits, so the job runs late. One that is due during the
 // failover delay can run twice, once with each master. An Elector does not wait: if no instance leads,

@@ -11,7 +11,7 @@ type Trace struct {
 	Began time.Duration // Began is not 0.
 	Maybe lease.Set     // These nodes may have had its key, or may get it.
 
-	// Withdrawn is when a quorum was first known to be without its key for good. It is 0 until then.
+	// Withdrawn is when a quorum was first known to be without its key, and without a late command. It is 0 until then.
 	Withdrawn time.Duration
 }
 
@@ -38,7 +38,8 @@ func (c *Call) isWithdrawn(t Trace, list lease.Set, look Look) bool {
 	// A rival in doubt skips for a token that stays for its wait, which may be shorter than ours.
 	brief := t.Withdrawn-t.Began < min(c.Wait, ShortestWait)
 
-	// If no node has spared the attempt, it has met an outage, and a failover may bring its key back.
+	// A failover can bring a deleted key back. Only with several nodes do the assumptions rule that out,
+	// and a single node that may have had the key has not spared it.
 	split := list&^t.Maybe != 0
 
 	return beforeLook && brief && split
