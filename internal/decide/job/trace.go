@@ -39,7 +39,11 @@ func (c *Call) isWithdrawn(t Trace, list lease.Set, look Look) bool {
 	brief := t.Withdrawn-t.Began < min(c.Wait, ShortestWait)
 
 	// A failover can bring a deleted key back. Only with several nodes do the assumptions rule that out,
-	// and a single node that may have had the key has not spared it.
+	// and a single node that may have had the key has not spared it. A mover would need to see the key in
+	// both lists, so for that rival either will do.
+	if look.Keys[look.Holder()].Mark == lease.Mover {
+		list = look.Lists.Current | look.Lists.Previous
+	}
 	split := list&^t.Maybe != 0
 
 	return beforeLook && brief && split
