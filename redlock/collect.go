@@ -44,7 +44,7 @@ func (k *Lock) collectVotes(ctx context.Context) *miss {
 func (k *Lock) timeToCollect(ctx context.Context, hold time.Duration) time.Duration {
 	spare := min(hold, k.Validity()-k.config.MinValidity)
 	if deadline, ok := ctx.Deadline(); ok {
-		spare = min(spare, time.Until(deadline))
+		spare = min(spare, time.Until(deadline)) //nolint:forbidigo // A context's deadline is on the system's clock.
 	}
 
 	if k.config.MaxWait == 0 { // A try waits for no holder, but it does for the nodes.
