@@ -166,6 +166,29 @@ echo "stopped with $?"; fg >/dev/null; echo "ended with $?"`)
 	assert.Equal(t, 0, p.status())
 }
 
+// Only redlock gets the signals. Whether it sees its command stop before the report of that is a race,
+// so there are several rounds.
+func TestAJobThatWasStoppedFromOutsideContinuesAfterALaterSuspension(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "id")
+	screen, p := onTerminal(t, redlocktest.Start(t, 1), `set -m
+"$R" run job -- sh -c '`+onceAttended+`echo $$ >`+file+`; exec sleep 100' &
+redlock=$!; until [ -s `+file+` ]; do sleep 0.01; done; command=$(cat `+file+`)
+stopped() { grep -q "(stopped)" /proc/$1/status; }
+runs() { for i in $(seq 500); do stopped $1 || return 0; sleep 0.01; done; return 1; }
+round() {
+	kill -STOP $command; until stopped $command; do sleep 0.01; done; sleep 0.05
+	kill -CONT $command
+	kill -TSTP $redlock; until stopped $redlock; do sleep 0.01; done
+	kill -CONT $redlock; sleep 0.05; runs $command && runs $redlock
+}
+rounds=0; while [ $rounds -lt 20 ] && round; do rounds=$((rounds + 1)); done
+echo "continued $rounds times"; kill -KILL -$redlock`)
+	screen.await("times", 1)
+	assert.Contains(t, screen.shown.String(), "continued 20 times")
+	assert.Equal(t, 0, p.status())
+}
+
 func TestRedlockGoesOnIfOnlyItsCommandIsContinued(t *testing.T) {
 	t.Parallel()
 	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")

@@ -264,6 +264,11 @@ func TestCloseReturnsAfterACallHasPanicked(t *testing.T) {
 		"Inspect": func(a *admin.Admin) { _, _ = a.Inspect(unset, "job") },
 		"Check":   func(a *admin.Admin) { _, _ = a.Check(unset) },
 		"Watch":   func(a *admin.Admin) { _, _ = a.Watch(unset, "") },
+		"List": func(a *admin.Admin) {
+			for range a.List(unset, "*") {
+				t.Error("List has yielded without a context")
+			}
+		},
 		"the body of a loop over List": func(a *admin.Admin) {
 			for _, err := range a.List(context.Background(), "") { //nolint:usetesting // The context of t is outside the bubble.
 				require.NoError(t, err)

@@ -30,6 +30,12 @@ func TestTheFamiliesOfAddressesTakeTurns(t *testing.T) {
 	}
 }
 
+func TestEachAddressIsFirstInItsTurnHoweverTheyAreShuffled(t *testing.T) {
+	require.Equal(t, addresses("10.0.0.1 10.0.0.2 10.0.0.3"), rotated(addresses("10.0.0.3 10.0.0.1 10.0.0.2"), 0))
+	require.Equal(t, addresses("10.0.0.2 10.0.0.3 10.0.0.1"), rotated(addresses("10.0.0.2 10.0.0.1 10.0.0.3"), 1))
+	require.Equal(t, addresses("10.0.0.3 10.0.0.1 10.0.0.2"), rotated(addresses("10.0.0.1 10.0.0.2 10.0.0.3"), 5))
+}
+
 func TestASilentAddressCostsOneHeadStartAndARefusedOneNothing(t *testing.T) {
 	const silent, refused, unreachable, slow, prompt = "::1 ", "::2 ", "::3 ", "::4 ", "::5 "
 	errRefused := errors.New("refused")

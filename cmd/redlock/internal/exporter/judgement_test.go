@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -42,6 +43,13 @@ func TestBypassedSentinelsQualifyTheYesUnlessAMoveLeavesThem(t *testing.T) {
 		page := pageFor(t, soundReport(admin.Finding{What: "sentinels", Level: admin.LevelInfo, List: list}))
 		assert.Equal(t, want, page.warns(), list)
 		assert.Equal(t, want, strings.Contains(string(page.Survives), "Sentinels"), list)
+	}
+}
+
+func TestARunningPauseQualifiesTheYesForTheLossOfAServer(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{0: false, time.Minute: true} {
+		page := pageFor(t, soundReport(admin.Finding{What: "uptime", Level: admin.LevelWarning, Pause: pause}))
+		assert.Equal(t, want, strings.Contains(string(page.Survives), "pause"), pause)
 	}
 }
 

@@ -1,0 +1,64 @@
+package admin_test
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+// behindBalancer returns a client with one address, whose connections go to one node after the other.
+func behindBalancer(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) client {
+	t.Helper()
+	var dials atomic.Int32
+	l, err := redlock.New([]string{"service:6379"}, append(opts, redlock.WithDialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return c.Dial(ctx, network, c.Addrs()[int(dials.Add(1))%c.Len()])
+	}))...)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, l.Close()) })
+	return client{l, admin.Of(l)}
+}
+
+func TestCheckRefusesOneAddressForSeveralMasters(t *testing.T) {
+	for _, guard := range []redlock.Option{redlock.WithRestartGuard(time.Minute), redlock.WithFailoverGuard(time.Minute)} {
+		synctest.Test(t, func(t *testing.T) {
+			l := behindBalancer(t, newCluster(t, 3), guard)
+			role := checked(t, l, "service:6379")["role"]
+			assert.Equal(t, admin.LevelError, role.Level)
+			assert.Contains(t, role.Fix, "own address")
+
+			report, err := l.Check(t.Context())
+			require.NoError(t, err)
+			v := report.Verdict
+			for _, verdict := range []admin.Survival{v.Restart, v.Failover, v.Flush, v.FullMemory} {
+				assert.Equal(t, admin.SurvivalNo, verdict)
+			}
+			assert.Empty(t, v.AdviceEnv, "no setting cures this")
+		})
+	}
+}
+
+// Each further connection finds the server empty again, so all of them are granted the lock.
+func TestCheckDoesNotTakeAServerThatForgetsForSeveral(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		var dials atomic.Int32
+		l := coldLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(time.Duration(dials.Add(1)) * time.Millisecond)
+			for _, key := range c.Node(0).Keys() {
+				c.Node(0).Delete(key)
+			}
+			return c.Dial(ctx, network, addr)
+		}))
+		assert.NotContains(t, checked(t, l, c.Addrs()[0]), "role")
+	})
+}
