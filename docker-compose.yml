@@ -10,7 +10,7 @@
 
 x-node: &node
   image: ${REDIS_IMAGE:-redis:7.2-alpine}
-  # The settings of deploy/redis.conf, without its protected mode.
+  # Every write is synced, so that the examples need no guard.
   command:
     - redis-server
     - --port

@@ -20,7 +20,7 @@ type peer struct {
 	open opener
 }
 
-const aboutDurable = `Three nodes with [deploy/redis.conf](../deploy/redis.conf), and three etcd members with their defaults and
+const aboutDurable = `Three nodes with [the settings for clients without a guard](servers.md#surviving-restarts-without-a-guard), and three etcd members with their defaults and
 concurrency.Mutex, with one session for each client. All sync each write to TMPDIR, which must be on a disk.
 go-redlock uses fencing, because etcd's
 revisions provide that too. Figures are per second, so more is better.
@@ -36,7 +36,7 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 	defer func() { err = errors.Join(err, stop(), lab.Close()) }()
 	var addrs []string
 	for range 3 {
-		s, err := lab.ServerFrom("../deploy/redis.conf")
+		s, err := lab.Server("appendonly yes", "appendfsync always", "no-appendfsync-on-rewrite no")
 		if err != nil {
 			return t, err
 		}

@@ -93,6 +93,7 @@ func TestARecipeKeepsLocksThroughTheRestartAndCrashOfIndependentServers(t *testi
 	t.Parallel()
 	r := slowRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
+	time.Sleep(r.duration("RESTART_GUARD")*5/4 + time.Second) // New servers pause too.
 	r.holdThrough(func() {
 		require.NoError(t, three[0].Restart())
 		time.Sleep(r.duration("RESTART_GUARD") * 5 / 4)

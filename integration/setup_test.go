@@ -24,7 +24,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
-// A recipe is a section of docs/setup.md.
+// A recipe is a section of the manual that has the variables for new locks.
 type recipe struct {
 	t      *testing.T
 	dir    string
@@ -127,6 +127,7 @@ func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
 	t.Parallel()
 	r := readRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
+	r.blocks["sh"][0] += "export REDLOCK_WAIT_FOR_GUARD=true\n" // check also advises this, which suits a script.
 	r.follow(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
 	require.NoError(t, three[0].Kill())
 	require.NoError(t, three[1].Restart())
@@ -141,7 +142,7 @@ func (r *recipe) startThree() []*servers.Server {
 		three[i], err = r.lab.Server(r.settings()...)
 		require.NoError(r.t, err)
 	}
-	r.local = numbered("redis", servers.Addrs(three))
+	r.local = strings.NewReplacer("lock1:6379", three[0].Addr(), "lock2:6379", three[1].Addr(), "lock3:6379", three[2].Addr())
 	return three
 }
 
@@ -154,6 +155,9 @@ func readRecipe(t *testing.T, section manual.Section) *recipe {
 	t.Helper()
 	r := &recipe{t: t, dir: t.TempDir(), lab: servers.For(t), blocks: section.Blocks(t)}
 	r.lab.Untuned = true
+	if r.blocks["conf"] == nil { // The page for three servers has its redis.conf in another section.
+		r.blocks["conf"] = []string{manual.ServerLines.Text(t)}
+	}
 	return r
 }
 

@@ -69,7 +69,6 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		variables []string
 		failover  time.Duration
 	}{
-		{"#three-independent-servers", recipeVariables(t, manual.QuorumRecipe), 0},
 		{"#one-redis", recipeVariables(t, manual.OneRedisRecipe), outage.Survived(30 * time.Second)},
 		{"#one-redis", []string{"FAILOVER_GUARD=" + redlock.DefaultTTL.String()}, 0},
 		{"#a-failover-by-dns", recipeVariables(t, manual.DNSRecipe), outage.Survived(90 * time.Second)},
@@ -84,10 +83,8 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 	for i, setup := range setups {
 		c := settingsOf(t, setup.variables)
 		_, pause := addedBy(c, delayedRun)
-		want := []time.Duration{slices.Max(c.GuardLengths()), c.Lock.TTL, c.Lock.OutageTolerance, pause}
-		if c.Node.FailoverGuard > 0 {
-			want = append(want, (setup.failover + pause).Truncate(time.Second))
-		}
+		withoutLocks := (setup.failover + pause).Truncate(time.Second)
+		want := []time.Duration{slices.Max(c.GuardLengths()), c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
 
 		assert.Contains(t, rows[i][0], setup.link)
 		assert.Equal(t, want, timesIn(t, rows[i][1:]...), rows[i][0])

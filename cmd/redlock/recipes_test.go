@@ -30,17 +30,17 @@ func shellRecipes(t *testing.T) map[string]string {
 	return found
 }
 
-// crontab returns the command of the manual's crontab, and its variables except for the nodes.
-func crontab(t *testing.T) (line string, env []string) {
+// crontab returns the command of a page's crontab, and the variables that follow the nodes.
+func crontab(t *testing.T, page string) (line string, env []string) {
 	t.Helper()
-	found := regexp.MustCompile(`(?m)^REDLOCK_NODES=.*\n((?:REDLOCK_.*\n)+)0 3 \* \* \*  (.*)$`).FindStringSubmatch(commandManual(t))
+	found := regexp.MustCompile(`(?m)^REDLOCK_NODES=.*\n((?:REDLOCK_.*\n)+)0 3 \* \* \*  (.*)$`).FindStringSubmatch(page)
 	require.NotNil(t, found, "the manual has no crontab")
 	return found[2], strings.Fields(found[1])
 }
 
 // The other tests run the crontab, and so cover the CronJob too.
 func TestTheCronJobDoesWhatTheCrontabDoes(t *testing.T) {
-	line, env := crontab(t)
+	line, env := crontab(t, commandManual(t))
 	assert.Contains(t, commandManual(t), "command: ["+strings.ReplaceAll(line, " ", ", ")+"]")
 	var jobEnv []string
 	for _, match := range regexp.MustCompile(`\{name: (\w+), value: "?(.*?)"?\}`).FindAllStringSubmatch(commandManual(t), -1) {
@@ -95,7 +95,7 @@ func TestTheCrontabRunsItsJobOnceAfterAnUnnoticedFailover(t *testing.T) {
 		t.Skip("two pauses take twenty seconds")
 	}
 	t.Parallel()
-	line, env := crontab(t)
+	line, env := crontab(t, textOf(t, "../../docs/setup.md"))
 	scale := strings.NewReplacer("=30s", "=5s", "/usr/local/bin/nightly", "echo ran").Replace
 	args, env := strings.Fields(scale(line))[1:], strings.Fields(scale(strings.Join(env, " ")))
 	cluster := redlocktest.Start(t, 1)

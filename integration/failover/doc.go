@@ -7,10 +7,10 @@
 // A history has new servers, behind Sentinels or in a cluster, with a random number of replicas. It
 // takes twelve single steps at random moments, and never waits for the servers to settle: it freezes,
 // thaws, kills or starts one, cuts or heals the network, restarts clients, or gives an operator's
-// command. One team of clients has the README's failover guard. The clients of another have different
+// command. One team of clients has the manual's failover guard. The clients of another have different
 // TTLs, guards and node timeouts.
 //
-// With the mutant sentinel-epoch-ignored, 4 of the first 70 seeds gave two holders, first the tenth.
+// About one history in twenty finds the mutant sentinel-epoch-ignored, so a search needs some dozens.
 // The flag -seed repeats the random choices, though not the timing of the servers, on which later
 // steps depend. A history that fails logs its steps, and with -steps all do:
 //

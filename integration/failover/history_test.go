@@ -86,7 +86,7 @@ func playHistory(t *testing.T, setup accident.Setup, seed uint64) accident.Histo
 	return h
 }
 
-// readmeTeam calls Do again and again, under the README's failover guard.
+// readmeTeam calls Do again and again, under the manual's failover guard.
 func readmeTeam() accident.Team {
 	return accident.Team{Name: "README", Open: func(site accident.Site, _ int) (*accident.Client, error) {
 		l, err := site.Locker(guardFor(10*time.Second), redlock.WithKeyPrefix(site.KeyPrefix+"lock:"))

@@ -1,6 +1,7 @@
 package repocheck_test
 
 import (
+	"cmp"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,7 +26,8 @@ func TestWhatUsersCopyTellsTheTruthInEveryOutcome(t *testing.T) {
 	takesALock := regexp.MustCompile(`\.(Do|Acquire|TryAcquire)\w*\(`)
 	for _, path := range glob(t, "docs/*.md") {
 		for _, code := range s.snippets("docs/" + filepath.Base(path)) {
-			if takesALock.MatchString(code) && !strings.Contains(program.String(), code) {
+			_, body, _ := strings.Cut(code, "\n") // Two pages have a method of one name, so a row may rename it.
+			if takesALock.MatchString(code) && !strings.Contains(program.String(), cmp.Or(body, code)) {
 				t.Errorf("%s: pieces.go.tmpl needs a row for\n%s", path, code)
 			}
 		}
