@@ -127,11 +127,12 @@ func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
 	t.Parallel()
 	r := readRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
-	r.blocks["sh"][0] += "export REDLOCK_WAIT_FOR_GUARD=true\n" // check also advises this, which suits a script.
-	r.follow(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
+	out, err := r.shell(manual.AwaitingThePause.Text(t))
+	require.NoError(t, err, out)
+	r.use(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
+
 	require.NoError(t, three[0].Kill())
-	require.NoError(t, three[1].Restart())
-	out, err := r.shell("./program")
+	out, err = r.shell("./program")
 	require.NoError(t, err, out)
 }
 
@@ -173,11 +174,15 @@ func (r *recipe) requireAdvice(forget string) {
 	}, 2*eventually, time.Second)
 }
 
-// follow has check advise the recipe's variables on its new servers. Then it runs the recipe's program,
-// and checks the servers with those variables.
+// follow has check advise the recipe's variables on its new servers, and then uses them.
 func (r *recipe) follow(want verdict) {
+	r.requireAdvice("unset REDLOCK_{FAILOVER_GUARD,TTL,OUTAGE_TOLERANCE}")
+	r.use(want)
+}
+
+// use runs the recipe's program, and checks the servers with the recipe's variables.
+func (r *recipe) use(want verdict) {
 	t := r.t
-	r.requireAdvice("unset REDLOCK_{RESTART_GUARD,FAILOVER_GUARD,TTL,OUTAGE_TOLERANCE,WAIT_FOR_GUARD}")
 	r.buildProgram()
 	out, err := r.shell("./program")
 	require.NoError(t, err, out)

@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,35 @@ func TestCheckRefusesOneAddressForSeveralMasters(t *testing.T) {
 			assert.Empty(t, v.AdviceEnv, "no setting cures this")
 		})
 	}
+}
+
+func TestCheckTakesFewConnectionsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.Node(0).SetDelay(time.Millisecond)
+		var open, most atomic.Int32
+		l := coldLocker(t, c, redlock.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			most.Store(max(most.Load(), open.Add(1)))
+			return &countedConn{conn, sync.OnceFunc(func() { open.Add(-1) })}, nil
+		}))
+
+		checked(t, l, c.Addrs()[0])
+		assert.EqualValues(t, 3, most.Load(), "that of the Locker, and two contenders")
+	})
+}
+
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c *countedConn) Close() error {
+	c.closed()
+	return c.Conn.Close()
 }
 
 // Each further connection finds the server empty again, so all of them are granted the lock.

@@ -26,8 +26,9 @@ func TestWhatUsersCopyTellsTheTruthInEveryOutcome(t *testing.T) {
 	takesALock := regexp.MustCompile(`\.(Do|Acquire|TryAcquire)\w*\(`)
 	for _, path := range glob(t, "docs/*.md") {
 		for _, code := range s.snippets("docs/" + filepath.Base(path)) {
-			_, body, _ := strings.Cut(code, "\n") // Two pages have a method of one name, so a row may rename it.
-			if takesALock.MatchString(code) && !strings.Contains(program.String(), cmp.Or(body, code)) {
+			// Two pages have a method of one name, so a row may rename it.
+			_, unnamed, _ := strings.Cut(code, "func (a *App) runOnce")
+			if takesALock.MatchString(code) && !strings.Contains(program.String(), cmp.Or(unnamed, code)) {
 				t.Errorf("%s: pieces.go.tmpl needs a row for\n%s", path, code)
 			}
 		}
