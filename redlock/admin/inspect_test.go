@@ -265,8 +265,8 @@ func TestCloseReturnsAfterACallHasPanicked(t *testing.T) {
 		"Check":   func(a *admin.Admin) { _, _ = a.Check(unset) },
 		"Watch":   func(a *admin.Admin) { _, _ = a.Watch(unset, "") },
 		"List": func(a *admin.Admin) {
-			for range a.List(unset, "*") {
-				t.Error("List has yielded without a context")
+			for _, err := range a.List(unset, "*") {
+				t.Error("List has yielded without a context:", err)
 			}
 		},
 		"the body of a loop over List": func(a *admin.Admin) {
