@@ -11,7 +11,8 @@ type Trace struct {
 	Began time.Duration // Began is not 0.
 	Maybe lease.Set     // These nodes may have had its key, or may get it.
 
-	// Withdrawn is when a quorum was first known to be without its key, and without a late command. It is 0 until then.
+	// Withdrawn is when a quorum was first known to be without its key, and without a late command.
+	// It is 0 until then.
 	Withdrawn time.Duration
 }
 
