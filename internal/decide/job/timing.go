@@ -46,7 +46,7 @@ const OverlapWarning = "job skipped for an earlier run: its interval must be lon
 
 // Overlap reports whether a skip is probably a mistake, and by how much the other run was due earlier
 // than the call, at least. That run's keys have some TTL left, and the call has taken some time. met says
-// how much earlier another call began that has met the same run, or is 0 if none is known.
+// how much earlier or later another call began that has met the same run, or is 0 if none is known.
 func (t Timing) Overlap(left, took, met time.Duration) (earlier time.Duration, suspect bool) {
 	earlier = max(t.Hold()-left-took, met)
 	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
