@@ -1,8 +1,10 @@
 package waiting_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +39,14 @@ func setFlag(set *lease.Set) func(string) error {
 	}
 }
 
+func digitsOf(set lease.Set) string {
+	var digits []byte
+	for node := range set.All {
+		digits = strconv.AppendInt(digits, int64(node), 10)
+	}
+	return cmp.Or(string(digits), "none")
+}
+
 func rivalFlag(reply *scripts.Joined, atOneNode bool) func(string) error {
 	return func(text string) error {
 		needs, err := time.ParseDuration(text)
@@ -47,11 +57,14 @@ func rivalFlag(reply *scripts.Joined, atOneNode bool) func(string) error {
 
 func (n *nodes) play(t *testing.T, words []string) string {
 	var reply scripts.Joined
+	var mute lease.Set
 	q, some := &n.queues, lease.First(n.queues.Lists.Size())
 	f := flag.NewFlagSet(words[0], flag.ContinueOnError)
 	f.BoolFunc("moving", "", func(string) error { q.Lists.Previous = 1 << 3; return nil })
 	f.DurationVar(&n.now, "now", n.now, "")
 	f.Func("these", "", setFlag(&some))
+	f.Func("mute", "", setFlag(&mute))
+	forPermits := f.Bool("permit", false, "")
 	f.IntVar(&reply.Before, "ahead", 0, "")
 	f.DurationVar(&reply.Left, "ttl", 0, "")
 	f.DurationVar(&reply.Coming, "claim", 0, "")
@@ -67,8 +80,16 @@ func (n *nodes) play(t *testing.T, words []string) string {
 	q.Random = draw(*lowest)
 
 	switch words[0] {
+	case "choose":
+		choice := waiting.Choose(q.Lists, *forPermits, some, mute)
+		return fmt.Sprintf("ask %s, mute %s", digitsOf(choice.Asked), digitsOf(choice.Mute))
+	case "move-back":
+		q.MovedBack()
+		return "noted"
+	case "subscribe":
+		return describe(q.Subscribed(*node))
 	case "join":
-		q.Join(some, *ownClaim, n.older)
+		q.Join(waiting.Choice{Asked: some, Mute: mute}, *ownClaim, n.older)
 		return "sent"
 	case "refuse":
 		q.Refused(some)
