@@ -34,7 +34,7 @@ import (
 )
 
 // pageRows matches the rows that users decide by, which docs/benchmarks.md shows.
-const pageRows = `^(do-.*|hung-.*|bad-server|contention-1|tries|stalls|fleet|held)$`
+const pageRows = `^(do-.*|hung-.*|bad-server|rush|contention-1|tries|stalls|fleet|held)$`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

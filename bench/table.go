@@ -24,6 +24,7 @@ var studies = []struct {
 	run        func(ctx context.Context, n *nodes, quick bool, progress logf) (table, error)
 }{
 	{"bad-server", "waiters beside one bad server of three", oneBadServer},
+	{"rush", "more callers for one name than it can serve", rushes},
 	{"contention-1", "many clients, one lock, one node", contestsOnOne},
 	{"contention-5", "many clients, one lock, five nodes", contestsOnFive},
 	{"tries", "simultaneous tries of a free lock", simultaneousTries},
