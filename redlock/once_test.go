@@ -231,6 +231,32 @@ func TestASkipForAnEarlierRunIsLogged(t *testing.T) {
 	}
 }
 
+// Two calls wait out the same pause, and either may win.
+func TestARunThatIsLostInAPauseIsLogged(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			c, j := newCluster(t, 1), new(cronJob)
+			l := newLocker(t, c, redlock.WithRestartGuard(2*window), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+			require.NoError(t, c.Node(0).RestartEmpty())
+
+			var calls sync.WaitGroup
+			for range 2 {
+				calls.Go(func() {
+					_, err := j.once(t, l)
+					assert.NoError(t, err)
+				})
+				time.Sleep(2 * window)
+			}
+			calls.Wait()
+
+			require.NoError(t, l.Close())
+			require.EqualValues(t, 1, j.runs.Load())
+			require.Equal(t, 1, strings.Count(log.String(), "job skipped for an earlier run"), log.String())
+		})
+	}
+}
+
 // Many programs give SET NX the same value each time.
 func TestTheRunsOfAnotherLibraryAreNotTakenForOneThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -44,8 +44,8 @@ func (t Timing) PauseRetry() time.Duration {
 // OverlapWarning is the message for a skip that [Timing.Overlap] suspects.
 const OverlapWarning = "job skipped for an earlier run: its interval must be longer than the window, and than the job, plus the wait"
 
-// Overlap reports whether a skip is probably a mistake, and by how much the other run was due earlier
-// than the call, at least. That run's keys have some TTL left, and the call has taken some time. met says
+// Overlap reports whether a skip is probably a mistake, and how far apart the other run and
+// the call were due, at least. That run's keys have some TTL left, and the call has taken some time. met says
 // how much earlier or later another call began that has met the same run, or is 0 if none is known.
 func (t Timing) Overlap(left, took, met time.Duration) (earlier time.Duration, suspect bool) {
 	earlier = max(t.Hold()-left-took, met)
