@@ -10,6 +10,14 @@ import (
 
 // This file carries out the rule late at the nodes.
 
+// join sends a join, which puts a late caller at the back. It returns false if that is not possible yet.
+func (t *turns) join(v waiting.View, quiet time.Duration, recheck bool) bool {
+	if t.policy.UntilLate(v) <= 0 {
+		t.policy.GiveUpPlace()
+	}
+	return t.queuer.join(t.policy.Seniority(v), quiet, recheck)
+}
+
 // sleep is [queuer.nextEvent] with a timeout at until. If the caller becomes late before that, it moves
 // to the back of the queues, and sleeps on.
 func (t *turns) sleep(ctx context.Context, timer *time.Timer, until time.Duration, v waiting.View) (waiting.Event, bool) {
@@ -20,7 +28,7 @@ func (t *turns) sleep(ctx context.Context, timer *time.Timer, until time.Duratio
 			return e, ok
 		}
 
-		t.policy.MovedBack()
+		t.policy.GiveUpPlace()
 		t.tickets.moveBack()
 	}
 
