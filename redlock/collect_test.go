@@ -122,3 +122,32 @@ func TestAJobWhoseLockEndsWhileItCollectsVotesDoesNotRun(t *testing.T) {
 		})
 	}
 }
+
+// The lock is still held after this pause of its process, so only the check of its validity refuses it.
+func TestALockThatLosesItsMinimumValidityWhileItCollectsVotesIsNotHandedOut(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, machine := newCluster(t, 3), newBentClock()
+		l := newLocker(t, c, withClock(machine))
+		c.Node(2).Hang()
+		time.AfterFunc(30*time.Millisecond, func() { machine.Sleep(4 * time.Second) })
+
+		_, err := l.Acquire(t.Context(), job, redlock.WithMinHold(5*time.Second), redlock.WithMinValidity(5*time.Second))
+		requireOutcome(t, err, redlock.ErrNoQuorum)
+
+		c.Node(2).Resume()
+		requireFree(t, c, job)
+	})
+}
+
+func TestCollectingVotesDoesNotShortenAMinimumHold(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		c.Node(2).Hang()
+
+		released(t, acquired(t, l, job, redlock.WithMinHold(time.Second)))
+		_, left, _ := c.Node(0).Get(job)
+		require.InDelta(t, time.Second, left, float64(time.Millisecond))
+		c.Node(2).Resume()
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -173,4 +174,60 @@ func TestAProcessThatNoLongerWaitsEndsItsSubscription(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestANodeThatReturnsSetsOffNoBurstAtTheOthers(t *testing.T) {
+	const names = 200
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		holder, l := newLocker(t, c), newLocker(t, c)
+		for i := range names {
+			name := strconv.Itoa(i)
+			acquired(t, holder, name, redlock.WithTTL(time.Hour))
+			go func() { _, _ = l.Acquire(t.Context(), name) }() // It waits until the test ends.
+			time.Sleep(time.Millisecond)
+		}
+
+		c.Node(0).Stop()
+		time.Sleep(100 * time.Millisecond)
+		require.NoError(t, c.Node(0).Restart())
+
+		for range 30 {
+			before := calls(c)[1]
+			time.Sleep(20 * time.Millisecond)
+			require.Less(t, calls(c)[1]-before, names/2)
+		}
+	})
+}
+
+// Polling would take 10 s here.
+func TestAMoveFromARedisWithoutChannelsWakesWaiters(t *testing.T) {
+	for name, acquire := range acquisitions {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 4)
+				c.Node(3).SetError(forbidden, "SUBSCRIBE", "PUBLISH")
+				moving := deploy(c, upTo(3), slowPoll, redlock.WithTTL(time.Minute)).from(t, deploy(c, []int{3}))
+				k, err := acquire(t.Context(), moving.locker(t))
+				require.NoError(t, err)
+				distant(c)
+
+				// Only the first of two waiters is called, and the previous node names it as a rival of the second.
+				var waiters []chan grant
+				for range 2 {
+					l, got := moving.locker(t), make(chan grant, 1)
+					go func() {
+						k, err := acquire(t.Context(), l)
+						got <- grant{k, time.Now(), err}
+					}()
+					waiters = append(waiters, got)
+					time.Sleep(time.Second)
+				}
+
+				for _, got := range waiters {
+					k = requireGrant(t, got, release(t, k), soon)
+				}
+			})
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,13 +20,14 @@ import (
 	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
+// The holder has crashed, so a survey finds the permit after 10 s. Each frozen waiter then costs a claim.
 func TestAWaiterDoesNotStarveBehindManyFrozenOnes(t *testing.T) {
 	synctest.Test(harness.Parallel(t), func(t *testing.T) {
 		c := harness.NewCluster(t, 1)
 		l := harness.NewLocker(t, c)
 		harness.Acquired(t, l, "s/1", redlock.WithTTL(10*time.Second))
 		ended := make(chan error, 1)
-		go func() { ended <- semaphore.Do(t.Context(), l, "s", 1, working(0), redlock.WithMaxWait(40*time.Second)) }()
+		go func() { ended <- semaphore.Do(t.Context(), l, "s", 1, working(0), redlock.WithMaxWait(16*time.Second)) }()
 		time.Sleep(time.Second)
 
 		conn := connect(t, c)
@@ -185,5 +187,34 @@ func TestANestedCallThatDoesNotWaitReportsNoDeadline(t *testing.T) {
 			require.NotErrorIs(t, err, context.DeadlineExceeded)
 			return nil
 		}))
+	})
+}
+
+// A late offer would send a second waiter after a permit that is taken.
+func TestADistantNodeAddsLittleToTheCostOfAPermit(t *testing.T) {
+	besideABadNode(t, "10 ms away", func(t *testing.T, c *redlocktest.Cluster, bad *redlocktest.Node) {
+		bad.SetReplyDelay(11 * time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
+		var (
+			processes sync.WaitGroup
+			permits   atomic.Int32
+		)
+		for range 6 {
+			l := harness.NewLocker(t, c)
+			processes.Go(func() {
+				for semaphore.Do(ctx, l, "s", 2, working(5*time.Millisecond)) == nil {
+					permits.Add(1)
+				}
+			})
+		}
+
+		time.Sleep(100 * time.Millisecond) // They subscribe, and measure the round trips.
+		permits.Store(0)
+		before := harness.Calls(c)[1]
+		time.Sleep(150 * time.Millisecond)
+		assert.Less(t, harness.Calls(c)[1]-before, 8*int(permits.Load()), "scripts at a near node")
+
+		cancel()
+		processes.Wait()
 	})
 }
