@@ -31,7 +31,7 @@ import (
 // The packages whose tests are run, after those of the package that has the
 // bug.
 const fast = "./clock ./internal/token ./internal/scripts ./internal/decide/connpolicy ./internal/decide/job ./internal/decide/topology ./internal/testkit/sim ./pool ./redlock " +
-	"./redlock/admin ./internal/node ./cmd/redlock ./adapters/gocron ./adapters/redsync ./adapters/goredis"
+	"./redlock/admin ./redlock/semaphore ./internal/node ./cmd/redlock ./adapters/gocron ./adapters/redsync ./adapters/goredis"
 
 // tries is how often the tests must be red without any mutant to stop the hunt.
 const tries = 3
