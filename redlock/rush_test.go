@@ -98,6 +98,24 @@ func TestASeriesOfAttemptsThatAreCutShortIsNoOutage(t *testing.T) {
 	}
 }
 
+// The two other nodes disagree, so the head waits for the hung one while a caller behind it gives up.
+func TestSplitVotesBesideOneHungNodeAreNoOutage(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := coldLocker(t, c) // It awaits a node for longer if it does not know its round trip.
+		distant(c)
+		c.Node(0).Set(job, "stray", time.Hour)
+		c.Node(2).Hang()
+		defer c.Node(2).Resume()
+
+		wait(t.Context(), l)
+		synctest.Wait()
+		_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(400*time.Millisecond))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
 func TestAnErrorClaimsNoHolderOnceAnAttemptBeforeItWasCutShort(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
