@@ -57,7 +57,7 @@ func TestAWaiterLosesItsPlaceOnlyAtTheEndOfItsWaitAndOnlyToAnother(t *testing.T)
 
 				wait(t.Context(), first, redlock.WithMaxWait(700*ms))
 				time.Sleep(300 * ms)
-				got := wait(t.Context(), l, redlock.WithMaxWait(time.Second))
+				got := wait(t.Context(), l, redlock.WithMaxWait(time.Second), slowPoll) // A poll could overtake the rival.
 				time.Sleep(300 * ms)
 				if tt.hasRival {
 					wait(t.Context(), rival)
@@ -114,6 +114,56 @@ func TestSplitVotesBesideOneHungNodeAreNoOutage(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.NotErrorIs(t, err, redlock.ErrNoQuorum)
 	})
+}
+
+// The nodes execute the first request, and hang before the next one. Each wait ends before the node timeout.
+func TestNodesThatHangJustAfterAReplyAreAnOutage(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		firstWait time.Duration
+		fencing   bool
+	}{
+		"the next request is that of the next head": {firstWait: 6 * ms},
+		"the next request confirms a number":        {firstWait: 400 * ms, fencing: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 3)
+				l := newLocker(t, c, redlock.WithFencing(tt.fencing))
+				awayBy(t, c, 10*ms, l)
+				for i := range c.Len() {
+					c.Node(i).SetClock(time.Duration(i) * time.Second) // Their fencing numbers differ.
+					time.AfterFunc(5*ms, c.Node(i).Hang)
+					defer c.Node(i).Resume()
+				}
+
+				wait(t.Context(), l, redlock.WithMaxWait(tt.firstWait))
+				synctest.Wait()
+				_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(300*ms))
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			})
+		})
+	}
+}
+
+// The holder's key expires after a second, and a survey then finds the permit free.
+func TestNodesThatHangAroundTheSurveyOfAFreePermitAreAnOutage(t *testing.T) {
+	const ms = time.Millisecond
+	for at := 980 * ms; at < 1030*ms; at += 5 * ms {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			l := newLocker(t, c)
+			awayBy(t, c, 10*ms, l)
+			for i := range c.Len() {
+				c.Node(i).Set(job+"/1", "another holder", time.Second)
+				time.AfterFunc(at, c.Node(i).Hang)
+				defer c.Node(i).Resume()
+			}
+
+			_, err := semaphore.Acquire(t.Context(), l, job, 1, redlock.WithMaxWait(1400*ms))
+			require.NotErrorIs(t, err, redlock.ErrTaken, "from %v on", at)
+		})
+	}
 }
 
 func TestAnErrorClaimsNoHolderOnceAnAttemptBeforeItWasCutShort(t *testing.T) {
