@@ -114,6 +114,9 @@ func newRush(seed uint64) *rush {
 		load:       pick(r, []int{2, 10, 50}),
 		byDeadline: r.IntN(2) == 0,
 	}
+	if h.seats > 1 { // Permits with shorter holds are an exception of the promise.
+		h.hold = max(h.hold, 8*h.roundTrip)
+	}
 	h.wait = 4*h.hold + 15*h.roundTrip + 120*time.Millisecond
 
 	h.cluster.SetSteady()
@@ -294,7 +297,7 @@ func (h *rush) judgeOutage() {
 
 	h.send(h.wait, func(_ time.Duration, err error) {
 		h.count(toldOfOutage)
-		if !errors.Is(err, redlock.ErrNoQuorum) {
+		if !errors.Is(err, redlock.ErrNoQuorum) && !wasDecidedBeforeTheLastTimeout(err) {
 			h.violated("a majority hangs, and yet: %v", err)
 		}
 	})
@@ -303,4 +306,11 @@ func (h *rush) judgeOutage() {
 	for node := range majority {
 		h.cluster.Node(node).Resume()
 	}
+}
+
+// wasDecidedBeforeTheLastTimeout reports whether one node has refused an attempt, and one has failed. The
+// attempt is then lost, and does not wait until the third node has failed too.
+func wasDecidedBeforeTheLastTimeout(err error) bool {
+	var missed *redlock.QuorumError
+	return errors.As(err, &missed) && missed.Refused == 1 && missed.Failed == 1
 }
