@@ -2,6 +2,8 @@ package waiting
 
 import "time"
 
+// This file has the rules bar and admit.
+
 // Role is the kind of lock that a waiter wants.
 type Role int
 

@@ -5,7 +5,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
-// This file keeps a [waiting.Older] for each key from one wait to the next.
+// This file carries out the rule older: it keeps a [waiting.Older] for each key from one wait to the next.
 
 func (q *Client) noteOlder(key string, node int, rivals []scripts.Rival) {
 	q.mu.Lock()

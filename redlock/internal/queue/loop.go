@@ -10,6 +10,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/waiting"
 )
 
+// This file is the loop that carries out the steps of all rules: it joins, sleeps, and ends when an
+// attempt is due.
+
 // Caller describes somebody who waits.
 type Caller struct {
 	Config *config.Lock
