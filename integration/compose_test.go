@@ -129,7 +129,7 @@ func followTheREADME(t *testing.T, root string, env, addrs []string) {
 	shell.Env = env
 	out, err := shell.CombinedOutput()
 	require.NoError(t, err, string(out))
-	assert.Regexp(t, `(?s)(holding the lock.*){2}account:42: held by \S+ on 3 of 5 nodes`, string(out))
+	assert.Regexp(t, `(?s)(holding the lock.*){2}account:42: held by \S+ on 2 of 3 nodes`, string(out))
 }
 
 // ask sends one command to a node that is not of package nodes.

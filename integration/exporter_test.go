@@ -4,7 +4,6 @@ package integration_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,9 +18,6 @@ import (
 
 	"github.com/redquorum/go-redlock/integration/nodes"
 )
-
-// go test . -run TestThePageOfTheExporter -args -screenshot ../docs/exporter.png
-var screenshot = flag.String("screenshot", "", "write a picture of the exporter's page to this `file`")
 
 // browser returns the context of a tab.
 func browser(t *testing.T) context.Context {
@@ -86,18 +82,6 @@ func TestThePageOfTheExporterFollowsALock(t *testing.T) {
 		chromedp.WaitVisible(row("events", "expired", "deploy", "bob")),
 		chromedp.WaitNotPresent(row("locks", "deploy")),
 	))
-
-	if *screenshot != "" {
-		c.Node(4).Kill()
-		for name, owner := range map[string]string{"deploy": "ann", "invoices:4711": "web1:2114", "nightly-backup": "cron2:311"} {
-			assert.Equal(t, "held", hold(name, owner, "1m").line())
-		}
-		hold("deploy", "bob", "1m")
-		require.NoError(t, chromedp.Do(tab, chromedp.WaitVisible(row("locks", "deploy", "1")), chromedp.WaitVisible(row("nodes", "down"))))
-		picture, err := chromedp.Run(tab, chromedp.CaptureScreenshot())
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(*screenshot, picture, 0o644))
-	}
 
 	require.NoError(t, chromedp.Do(tab,
 		chromedp.SendKeys(chromedp.CSS("input"), "nobody"),
