@@ -24,13 +24,17 @@ func TestTheJobRunsOnceOnFiveInstances(t *testing.T) {
 		year, month, day := time.Now().Date()
 		time.Sleep(time.Until(time.Date(year, month, day+1, 2, 59, 59, 0, time.Local)))
 		cluster := redlocktest.StartPiped(t, 3)
-		const guard = 10 * time.Second // On new nodes it delays the job by as much.
+		for i := range cluster.Len() {
+			require.NoError(t, cluster.Node(i).Restart())
+		}
+
+		const guard = 10 * time.Second // After the restarts, it delays the job by a little more than that.
 		ctx, cancel := context.WithTimeout(t.Context(), guard+10*time.Second)
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its instance were behind
 		var instances sync.WaitGroup
 		for range 5 {
-			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithFailoverGuard(guard))
+			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithRestartGuard(guard))
 			require.NoError(t, err)
 			defer locker.Close()
 			late = locker
