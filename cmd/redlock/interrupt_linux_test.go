@@ -31,6 +31,8 @@ func TestCtrlCStopsALoopUnlessTheCommandHandlesIt(t *testing.T) {
 			screen, p := onTerminal(t, cluster, `for i in 1; do "$R" run job -- sh -c '`+test.job+`'; echo "went on after $?"; done`)
 			screen.send("a line\n")
 			screen.await("ready", 1)
+			// Until bash sleeps in its wait for redlock, Ctrl-C ends it whatever the command does.
+			awaitState(t, p.cmd.Process.Pid, "S")
 			screen.send(ctrlC)
 			p.status()
 			assert.Equal(t, test.stops, p.diedOf(syscall.SIGINT), screen.shown.String())
