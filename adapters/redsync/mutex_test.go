@@ -425,6 +425,10 @@ func TestUnlockMayBeCalledAgainWhenTooFewNodesAnswered(t *testing.T) {
 func TestUnlockMayBeCalledAgainAfterItsContextHasEnded(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		m := locked(t, newRedsync(t, c))
+		for i := range c.Len() { // If a quorum has already replied, Unlock succeeds whatever the context.
+			c.Node(i).SetReplyDelay(time.Millisecond)
+		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		ok, err := m.UnlockContext(ctx)

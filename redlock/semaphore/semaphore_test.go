@@ -202,13 +202,19 @@ func TestAPermitCanBeAcquiredAndReleasedLater(t *testing.T) {
 			harness.RequireOutcome(t, err, redlock.ErrTaken)
 		}))
 
+		// With an ended context, Release offers the permit without waiting for the deletions. The delay
+		// keeps the waiter's attempt behind them.
+		const roundTrip = time.Millisecond
+		harness.Each(c, harness.UpTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(roundTrip) })
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		time.AfterFunc(time.Minute, func() { _ = first.Release(ended) }) // It wakes the waiter all the same.
-		assert.Equal(t, time.Minute, harness.Took(func() {
+		waited := harness.Took(func() {
 			permit, err := semaphore.Acquire(t.Context(), other, "s", 2)
 			require.NoError(t, err)
 			assert.Equal(t, first.Name(), permit.Name())
-		}))
+		})
+		assert.Greater(t, waited, time.Minute)
+		assert.LessOrEqual(t, waited, time.Minute+4*roundTrip, "the release and the attempt, each after verifying the servers")
 	})
 }
