@@ -12,7 +12,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
-          - test REDLOCK_TEST_SEED= REDLOCK_TEST_HISTORIES=all
+          - test test-simulation REDLOCK_TEST_SEED=
           - test-newest GOTOOLCHAIN=auto # a dependency may need a newer Go
           - explore
           - soak

@@ -53,9 +53,9 @@ func newControl(t *testing.T, limit int, play func(seed uint64) *record) *search
 }
 
 // isBroad reports whether a search plays its usual number of histories, which meet everything that can
-// happen in one. CI asks for that although it passes -short.
+// happen in one.
 func isBroad() bool {
-	return *histories == 0 && !harness.Raced && (!testing.Short() || os.Getenv("REDLOCK_TEST_HISTORIES") == "all")
+	return *histories == 0 && !harness.Raced && !testing.Short()
 }
 
 // run returns the first history in which something was wrong, or nil.
