@@ -32,6 +32,9 @@ const (
 	// timeLimit bounds whatever the matrix waits for, such as that nothing is left once the nodes are well. It is many
 	// times what the library's longest pauses come to, and a fraction of the TTL.
 	timeLimit = 15 * time.Second
+	// roundLimit bounds a whole round, and is shorter than the TTL. It leaves time to restart the nodes, which takes a
+	// busy Docker engine far longer than timeLimit, and for which the library is not to blame.
+	roundLimit = 4 * time.Minute
 )
 
 // queues is what the keys of queues begin with. Whoever waited on a node that fails cannot leave its queue, which ends
