@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/manual"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 func TestDebiansCronAcceptsTheCrontabsOfTheManual(t *testing.T) {
@@ -27,8 +28,7 @@ func TestDebiansCronAcceptsTheCrontabsOfTheManual(t *testing.T) {
 	// In other implementations, -n means something else.
 	usage, _ := exec.CommandContext(t.Context(), "crontab", "-h").CombinedOutput()
 	if !regexp.MustCompile(`-n\s+\(dry run`).Match(usage) {
-		require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs Debian's cron")
-		t.Skip("Debian's cron is not here")
+		servers.SkipUnlessStrict(t, "Debian's cron is not here")
 	}
 
 	for _, crontab := range []manual.Snippet{manual.UsualCrontab, manual.GuardedCrontab, manual.CrontabOfAMove} {

@@ -5,7 +5,6 @@ package integration_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -17,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 // browser returns the context of a tab.
@@ -36,8 +36,7 @@ func browser(t *testing.T) context.Context {
 		t.Cleanup(cancel)
 		return ctx
 	}
-	require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs chromium")
-	t.Skip("no chromium here")
+	servers.SkipUnlessStrict(t, "no chromium here")
 	return nil
 }
 

@@ -60,8 +60,7 @@ func TestRunWarnsOfEvictionOnlyOnceKeysWereEvicted(t *testing.T) {
 func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("jq"); err != nil {
-		require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs jq")
-		t.Skip("no jq here")
+		servers.SkipUnlessStrict(t, "no jq here")
 	}
 	line := strings.TrimSpace(manual.DeploymentGate.Text(t))
 

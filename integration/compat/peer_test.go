@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
 const (
@@ -22,15 +24,6 @@ const (
 	// that waits would retry without a wake-up.
 	patience = 30 * time.Second
 )
-
-// unavailable skips a test that cannot run on this machine. In CI, it fails the test instead.
-func unavailable(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("REDLOCK_TEST_STRICT") == "true" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
-}
 
 func run(t *testing.T, dir, program string, args ...string) {
 	t.Helper()
@@ -45,7 +38,7 @@ func run(t *testing.T, dir, program string, args ...string) {
 func checkout(t *testing.T, commit string) string {
 	t.Helper()
 	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", commit).Run(); err != nil {
-		unavailable(t, fmt.Sprintf("commit %s needs git and the full history (git fetch --unshallow): %v", commit, err))
+		servers.SkipUnlessStrict(t, fmt.Sprintf("commit %s needs git and the full history (git fetch --unshallow): %v", commit, err))
 	}
 	file := filepath.Join(t.TempDir(), "source.zip")
 	run(t, repository, "git", "archive", "-0", "--output", file, commit)
