@@ -15,13 +15,14 @@ import (
 // crew is a node's roster, with the state of each entry. Its methods do no I/O.
 type crew struct {
 	survey.Roster
-	node       string
-	guarded    bool
-	hasPeers   bool          // its list has other nodes
-	leaving    bool          // Its list is the previous one of a move.
-	longestTTL time.Duration // that the guards allow; 0 without a guard
-	ttlRemarks string        // These end a fix that raises the TTL.
-	members    []Member      // one for each entry
+	node          string
+	guarded       bool
+	heedsEviction bool          // A guard pauses the node after an eviction, unless it is leaving.
+	hasPeers      bool          // its list has other nodes
+	leaving       bool          // Its list is the previous one of a move.
+	longestTTL    time.Duration // that the guards allow; 0 without a guard
+	ttlRemarks    string        // These end a fix that raises the TTL.
+	members       []Member      // one for each entry
 }
 
 func newCrew(name string, r survey.Roster, guarded bool) *crew {
@@ -170,6 +171,9 @@ func (c *crew) isSuccessor(e *survey.Entry) bool {
 func (c *crew) hasSuccessor() bool {
 	return slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
 }
+
+// coversEviction reports whether a guard keeps an evicted lock from getting a second holder.
+func (c *crew) coversEviction() bool { return c.heedsEviction && !c.leaving }
 
 // evictingReplicas describes the replicas that could evict locks after their promotion.
 func (c *crew) evictingReplicas() (sentences []string) {

@@ -1,4 +1,4 @@
--- guard_resume: what a pause of guard means for a script that takes a lock over.
+-- guard_resume: what a pause means for a script that takes a lock over.
 --
 -- ARGV  those of that script, then the ms for which a key outlasts its lock
 --
