@@ -71,10 +71,5 @@ func flagsToKeep(previous *config.Locker, current, advised sharedSettings) (flag
 	if kept := previous.Node.RestartGuard; kept == current.restartGuard && kept != advised.restartGuard {
 		flags = append(flags, restartGuard.spell(kept).previousFlag())
 	}
-
-	// An odd prefix may include a password, so it is not printed.
-	if kept := previous.KeyPrefix; kept == current.keyPrefix && kept != advised.keyPrefix && settings.IsPlainPrefix(kept) {
-		flags = append(flags, spellKeyPrefix(kept).previousFlag())
-	}
 	return flags
 }
