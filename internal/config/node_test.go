@@ -81,7 +81,8 @@ func TestEveryFieldOfAPoolHasASource(t *testing.T) {
 
 func TestSentinelsGetEveryFieldButThoseOfTheMaster(t *testing.T) {
 	ofMaster := []string{
-		"Redigo", "Credentials", "NextCredentials", "Moved", "MaxLifetime", "RestartGuard", "FailoverGuard", "FailoverDelay", "KeyPrefix", "Monitor",
+		"Redigo", "Credentials", "NextCredentials", "Moved", "MaxLifetime", "RestartGuard", "FailoverGuard", "FailoverDelay", "AcceptEviction",
+		"KeyPrefix", "Monitor",
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[pool.Config]()) {
 		if !field.IsExported() {

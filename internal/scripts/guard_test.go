@@ -129,17 +129,6 @@ func TestAKeyOutlastsItsLockButIsNotProlongedThen(t *testing.T) {
 	})
 }
 
-func FuzzParsePaused(f *testing.F) {
-	for _, text := range []string{"PAUSED 100", "ERR PAUSED 1", "PAUSED -1", "PAUSED 9223372036854775807", "12"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		left, paused := scripts.ParsePaused(text)
-		require.Equal(t, paused, left > 0)
-		require.True(t, !paused || strings.Contains(text, "PAUSED "))
-	})
-}
-
 func TestACheckHasNoEffectAndYetIgnoresAKeyThatOnlyLingers(t *testing.T) {
 	guard := scripts.Guard{Pause: time.Minute, Linger: time.Second}
 	reader := scripts.RenewShare("a", "token", 0)

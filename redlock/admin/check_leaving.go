@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
-	"github.com/redquorum/go-redlock/internal/settings"
 )
 
 // This file has the advice about the previous list of a move. Its findings keep their levels, because
