@@ -35,6 +35,6 @@ func (p *Pool) explainNoHome(err error) error {
 	case refusal.Interrupted:
 		return fmt.Errorf("the failover guard cannot reach its keys on this master (%.200s); unless their slots are moving, %s", text, advice)
 	default:
-		return fmt.Errorf("%w on this cluster, whose scripts may use only declared keys (%.200s); %s", refusal.ErrNoGuard, text, advice)
+		return fmt.Errorf("%w (%.200s); %s", refusal.ErrUndeclared, text, advice)
 	}
 }

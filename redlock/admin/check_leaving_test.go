@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock/admin/internal/probe"
 )
@@ -42,8 +44,13 @@ func TestThePreviousListKeepsItsFindingsButGetsNoAdviceToStay(t *testing.T) {
 	for name, changes := range setups {
 		servers := onPreviousList(changes...)
 		leaving := allFindings(servers)
-		staying := allFindings(soundFacts(1).servers(changes))
+		// A guard does not cover the evictions of a previous list.
+		accepting := func(f *facts) { f.config.Node.AcceptEviction = true }
+		staying := allFindings(soundFacts(1).servers(append(slices.Clip(changes), accepting)))
 		require.Len(t, leaving, len(staying), name)
+		if err := servers[0].Failed.Scripts; refusal.Of(err) == refusal.Evicts || errors.As(err, new(*refusal.EvictedError)) {
+			continue // Only a server that stays gives these refusals.
+		}
 
 		for i, f := range leaving {
 			assert.NotRegexp(t, `With\w+Guard|noeviction|eviction (is )?off|appendonly|switching-to`, f.Fix, name)
@@ -94,7 +101,7 @@ func TestTheFlagsForAMoveLeaveThePreviousListAsItIs(t *testing.T) {
 		},
 		{
 			servers: serversWith(t, 1, "", clustered),
-			flags:   "--failover-guard 30s --key-prefix '{locks}:' --previous-failover-guard 0s --previous-key-prefix ''", runFlags: "--ttl 10s",
+			flags:   "--failover-guard 30s --previous-failover-guard 0s", runFlags: "--ttl 10s",
 		},
 		{
 			servers:  serversWith(t, 1, "", defaultSentinels),

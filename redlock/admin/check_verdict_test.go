@@ -16,6 +16,7 @@ import (
 func TestTheVerdictSaysWhichAccidentsASetupSurvives(t *testing.T) {
 	const yes, no, unknown = admin.SurvivalYes, admin.SurvivalNo, admin.SurvivalUnknown
 	type survivals [5]admin.Survival // in the order of the fields of Verdict
+	const noCache, cache = "0\r\nmaxmemory_policy:noeviction", "9\r\nmaxmemory_policy:allkeys-lru"
 	restart, failover := redlock.WithRestartGuard(time.Minute), redlock.WithFailoverGuard(time.Minute)
 	for name, test := range map[string]struct {
 		nodes         int
@@ -31,7 +32,8 @@ func TestTheVerdictSaysWhichAccidentsASetupSurvives(t *testing.T) {
 		"one server":                 {1, failover, "", "", survivals{no, yes, yes, yes, yes}, "^use three"},
 		"a replica":                  {1, restart, "slaves:0", "slaves:1", survivals{unknown, yes, no, no, yes}, "^use WithFailoverGuard.* --failover-guard 60s$"},
 		"a guarded replica":          {1, failover, "slaves:0", "slaves:1", survivals{unknown, yes, yes, yes, yes}, "^$"},
-		"one cache of three":         {3, failover, "0\r\nmaxmemory_policy:noeviction", "9\r\nmaxmemory_policy:allkeys-lru", survivals{yes, yes, yes, yes, no}, "noeviction"},
+		"one cache of three":         {3, failover, noCache, cache, survivals{yes, yes, yes, yes, yes}, "^$"},
+		"a cache without a guard":    {3, redlock.WithRestartGuard(0), noCache, cache, survivals{yes, no, yes, no, no}, "noeviction"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {

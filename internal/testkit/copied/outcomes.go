@@ -104,11 +104,17 @@ func anotherHolder(s *Scene) { s.node.Set(s.key, "another holder", 24*time.Hour)
 func outage(s *Scene)        { s.node.Stop() }
 func hang(s *Scene)          { s.node.Hang() }
 
-// failover forgets the piece's lock, and begins a pause.
+// failover begins a pause.
 func failover(s *Scene) {
 	if err := s.node.FailOver(); err != nil {
 		s.Println("the failover has failed:", err)
 	}
+}
+
+// staleFailover leads to a replica that has the key of an earlier holder, so the lock cannot be restored.
+func staleFailover(s *Scene) {
+	failover(s)
+	s.node.Set(s.key, "an earlier holder", time.Second)
 }
 
 func shutdown(s *Scene) {
@@ -136,7 +142,7 @@ var outcomes = map[string]outcome{
 	"held by another":            {before: anotherHolder, held: true},
 	"an outage":                  {before: outage},
 	"a pause":                    {before: failover},
-	"lost in a failover":         {during: failover, lost: true},
+	"lost in a failover":         {during: staleFailover, lost: true},
 	"lost in an outage":          {during: outage, lost: true},
 	"lost at the last moment":    {atTheEnd: anotherHolder, lost: true},
 	"a deadline during the work": {hurried: true},
