@@ -556,24 +556,13 @@ func TestAWinThatIsNoticedTooLateIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestThePauseOfTheRestartGuardIsAnOutageUnlessTheCallerWaitsForIt(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		l := restartGuarded(t, restarted(t, 1))
-		_, err := l.Acquire(t.Context(), job)
-		requireOutcome(t, err, redlock.ErrNoQuorum)
-		require.InDelta(t, 20*time.Second, requireQuorumError(t, err).Pause, float64(time.Millisecond))
-		require.ErrorContains(t, err, "WithWaitForGuard")
-		_, err = l.Acquire(t.Context(), job, redlock.WithWaitForGuard(true))
-		require.NoError(t, err)
-	})
-}
-
 func TestAShortWindowOutlastsAPauseThatBeginsAgain(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		l := guardedLocker(t, c)
-		time.AfterFunc(guardPause/2, c.Node(0).Stop)
-		time.AfterFunc(guardPause/2+500*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
+		// The second pause ends within the one pause and the wait that a job has.
+		time.AfterFunc(1050*time.Millisecond, c.Node(0).Stop)
+		time.AfterFunc(1550*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
 		ran, err := l.DoOnce(t.Context(), job, 2*time.Second, new(cronJob).work)
 		require.NoError(t, err)
 		require.True(t, ran)

@@ -38,7 +38,7 @@ func TestAWaitIsExplainedOnceAfterAMoment(t *testing.T) {
 		"connection refused" + node + "retrying for up to 5s":         {&progress{tolerance: 5 * time.Second}, down, none},
 		"or its first use" + node + "waiting for its end":             {&progress{}, restart, failoverGuard},
 		"or its first use" + node + "waiting up to 9s":                {&progress{limit: 9 * time.Second}, restart, failoverGuard},
-		"forgotten some" + node + "retrying for up to 5s":             {&progress{tolerance: 5 * time.Second}, restart, restartGuard},
+		"forgotten some" + node + "waiting up to 9s":                  {&progress{limit: 9 * time.Second, tolerance: 5 * time.Second}, restart, restartGuard},
 		"forgotten some" + node + "waiting for its end":               {&progress{limit: time.Second, waitsForGuard: true}, restart, restartGuard},
 	} {
 		synctest.Test(t, func(t *testing.T) {

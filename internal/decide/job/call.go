@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
@@ -11,6 +12,7 @@ type Settings struct {
 	Timing
 	MaxAttempts  int // 0: no limit
 	WaitForGuard bool
+	LongestPause time.Duration                       // how long a single pause of a guard can last
 	Retry        Delay                               // after a refusal
 	OutageRetry  Delay                               // after too few replies
 	Random       func(n time.Duration) time.Duration // returns a duration in [0, n)
@@ -79,6 +81,7 @@ type Call struct {
 	Settings
 	stage    stage
 	waitEnd  time.Duration
+	pauseEnd time.Duration // by when the first pause that the call has met is over, or 0
 	watch    watch
 	freeAt   time.Duration   // when the call began, or the last look that has found the name free
 	own      map[string]bool // the tokens of its attempts
@@ -150,7 +153,8 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 		return c.retry(now, c.draw(c.OutageRetry))
 	case Paused:
 		if c.WaitForGuard { // pause
-			c.waitEnd, c.attempts = max(c.waitEnd, a.PauseEnd+c.Wait), 0
+			c.pauseEnd = cmp.Or(c.pauseEnd, now+c.LongestPause)
+			c.waitEnd, c.attempts = max(c.waitEnd, min(a.PauseEnd, c.pauseEnd)+c.Wait), 0
 		}
 		return Step{Do: Peek, Thorough: true}
 	case Refused:
@@ -234,6 +238,11 @@ func (c *Call) draw(d Delay) time.Duration { return d.Min + c.Random(d.Max-d.Min
 
 // Deadline returns when the call stops trying, unless it learns more.
 func (c *Call) Deadline() time.Duration { return min(c.waitEnd, c.watch.until) }
+
+// PausedTooLong reports whether the call has waited for one whole pause and its wait.
+func (c *Call) PausedTooLong(now time.Duration) bool {
+	return c.pauseEnd != 0 && now >= c.pauseEnd+c.Wait
+}
 
 func (c *Call) mayTry(now time.Duration) bool {
 	return c.stage == competing && now < c.Deadline() && (c.MaxAttempts == 0 || c.attempts < c.MaxAttempts)

@@ -63,6 +63,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.DurationVar(&settings.Wait, "wait", 2*time.Second, "")
 	f.IntVar(&settings.MaxAttempts, "max-attempts", 0, "")
 	f.BoolVar(&settings.WaitForGuard, "wait-for-guard", true, "")
+	f.DurationVar(&settings.LongestPause, "longest-pause", time.Minute, "")
 	f.Func("until", "", moment(&attempt.PauseEnd))
 	f.Func("began", "", moment(&look.Began))
 	var trace job.Trace
