@@ -182,17 +182,46 @@ func TestAPauseAfterAHolderIsWaitedOutAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			underEitherGuard(t, func(t *testing.T, c *redlocktest.Cluster, g pausingGuard) {
 				l := g.locker(t, c)
-				time.AfterFunc(g.pause/2, func() { c.Node(0).Set(job, "a rival", time.Hour) })
-				time.AfterFunc(time.Minute, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
+				time.AfterFunc(g.pause-500*time.Millisecond, func() { c.Node(0).Set(job, "a rival", time.Hour) })
+				time.AfterFunc(g.pause+20*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
 
 				var callers sync.WaitGroup
 				for range 3 {
 					callers.Go(func() { assert.NoError(t, callsThatWaitOutAPause[name](t.Context(), l)) })
 				}
-				assert.Greater(t, took(callers.Wait), time.Minute+g.pause/2)
+				assert.Greater(t, took(callers.Wait), 2*g.pause)
 			})
 		})
 	}
+}
+
+func TestAHolderThatTheHeadHasMetGivesThoseBehindItMoreTimeInAPause(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		const wait = guardPause - time.Second
+		c := newCluster(t, 1)
+		l := guardedLocker(t, c, redlock.WithOutageTolerance(0))
+		// The other caller is the head while the first pause ends, and until the second has begun.
+		time.AfterFunc(guardPause-500*time.Millisecond, func() { _ = l.Do(t.Context(), job, noWork, redlock.WithMaxWait(time.Second)) })
+		time.AfterFunc(guardPause-100*time.Millisecond, func() { c.Node(0).Set(job, "a rival", time.Hour) })
+		time.AfterFunc(guardPause+200*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
+
+		waited := took(func() { require.Error(t, l.Do(t.Context(), job, noWork, forGuard, redlock.WithMaxWait(wait))) })
+		assert.Equal(t, guardPause+wait, waited)
+	})
+}
+
+func TestReadersDoNotWaitForEachOtherOnceAPauseIsOver(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := guardedLocker(t, c)
+		time.AfterFunc(guardPause-500*time.Millisecond, func() { c.Node(0).SetReplyDelay(50 * time.Millisecond) })
+
+		var readers sync.WaitGroup
+		for range 100 {
+			readers.Go(func() { assert.NoError(t, l.Do(t.Context(), job, noWork, redlock.WithShared(true))) })
+		}
+		assert.Less(t, took(readers.Wait), guardPause+time.Second)
+	})
 }
 
 func TestManyCallersOfANameCostNoMoreThanOneInAPause(t *testing.T) {
@@ -243,6 +272,10 @@ func TestCallersThatShareTheirLooksRunAJobOnce(t *testing.T) {
 				l := restartGuarded(t, c)
 
 				var callers sync.WaitGroup
+				// This one has the same window, and stays the head until the waits of the others are over.
+				callers.Go(func() {
+					_ = l.Do(t.Context(), job, j.work, forGuard, redlock.WithMaxWait(2*time.Second), redlock.WithMinHold(guardedTTL+time.Second))
+				})
 				for range 20 {
 					callers.Go(func() { assert.NoError(t, schedule(t, l, j)) })
 					time.Sleep(30 * time.Millisecond)
@@ -256,4 +289,14 @@ func TestCallersThatShareTheirLooksRunAJobOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAJobDoesNotRelyOnACallerThatMakesNoLooks(t *testing.T) {
+	underEitherGuard(t, func(t *testing.T, c *redlocktest.Cluster, g pausingGuard) {
+		l, j := g.locker(t, c), new(cronJob)
+		go func() { _ = l.Do(t.Context(), job, noWork, redlock.WithMaxWait(g.pause/2)) }()
+		synctest.Wait()
+		require.NoError(t, scheduled["by hand"](t, l, j))
+		assert.EqualValues(t, 1, j.runs.Load())
+	})
 }
