@@ -81,6 +81,7 @@ var (
 	}
 )
 
+//nolint:testifylint // Callers run it in goroutines of their own, which require must not end.
 func assertPausedAgain(t *testing.T, err error) {
 	t.Helper()
 	assert.ErrorIs(t, err, redlock.ErrNoQuorum)
