@@ -135,7 +135,7 @@ type holding struct {
 // measure holds a lock on d, and compares its servers with those of idle. Both are read in the same
 // way, so the commands and connections of the measurement cancel out.
 func (h *holding) measure(ctx context.Context, d, idle deployment, g guard, ttl, span time.Duration) (err error) {
-	// The failover guard needs a hash tag on a Redis Cluster, and elsewhere the tag has no effect.
+	// On a Redis Cluster the hash tag keeps all locks on one master, and elsewhere it has no effect.
 	locker, err := redlock.New([]string{d.address}, redlock.WithTTL(ttl), redlock.WithKeyPrefix("{locks}:"), g.option)
 	if err != nil {
 		return err
