@@ -3,6 +3,7 @@ package lease_test
 import (
 	"flag"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,10 @@ import (
 // A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags => state;
 // command". The nodes are a, b and c, the TTL is 10 s and the drift 1.6 s. An event is a call of the
 // lease, or a node's reply to the oldest command that it has not answered. With -previous N, the first
-// line adds N nodes as the previous list of a client that is moving.
+// line adds N nodes as the previous list of a client that is moving. It can also set -nodes, -reader,
+// -no-refill, and -limit for RestoresFor. Every node has a guard.
+//
+// The event "pauses" changes nothing. It asks whether a refill would pass a pause of that node.
 type scenario struct {
 	lease  *lease.Lease
 	unread [lease.MaxNodes][]lease.Command
@@ -49,10 +53,23 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.Uint64Var(&reply.Number, "number", 0, "the node's fencing counter")
 	f.Uint64Var(&reply.Server, "server", 0, "the server that has replied")
 	previous := f.Int("previous", 0, "")
+	nodes := f.Int("nodes", 3, "")
+	first := lease.Lease{TTL: 10 * time.Second, Drift: 1600 * time.Millisecond}
+	f.BoolVar(&first.Shared, "reader", false, "")
+	f.BoolVar(&first.NoRefill, "no-refill", false, "")
+	f.DurationVar(&first.RestoresFor, "limit", math.MaxInt64, "")
+	lostAt := f.Duration("since", 0, "when the pause began")
+	guard := f.Duration("guard", first.TTL, "")
 	require.NoError(t, f.Parse(flags))
 	if s.lease == nil {
-		lists := lease.Lists{Current: lease.First(3), Previous: lease.First(3+*previous) &^ lease.First(3)}
-		s.lease = &lease.Lease{Lists: lists, TTL: 10 * time.Second, Drift: 1600 * time.Millisecond, Nodes: make([]lease.Node, lists.Size())}
+		s.begin(&first, *nodes, *previous)
+	}
+
+	if event == "pauses" {
+		if s.lease.Pass(node).Admits(start+since, lease.Pause{LostAt: start + *lostAt, Guard: *guard}) {
+			return s.state() + "; the refill passes"
+		}
+		return s.state() + "; the refill waits"
 	}
 
 	var c lease.Command
@@ -65,6 +82,17 @@ func (s *scenario) play(t *testing.T, words []string) string {
 		s.unread[to] = append(s.unread[to], c)
 	}
 	return s.state() + describe(c)
+}
+
+func (s *scenario) begin(l *lease.Lease, nodes, previous int) {
+	l.Lists = lease.Lists{Current: lease.First(nodes), Previous: lease.First(nodes+previous) &^ lease.First(nodes)}
+	l.Nodes = make([]lease.Node, l.Lists.Size())
+	for list := range l.Lists.All {
+		if list.Len() == 1 {
+			l.Restores |= list
+		}
+	}
+	s.lease = l
 }
 
 func (s *scenario) call(t *testing.T, now time.Duration, event string) lease.Command {
@@ -121,6 +149,10 @@ func describe(c lease.Command) string {
 	switch {
 	case c.To == 0:
 		return ""
+	case c.InPause && c.Number != 0:
+		return fmt.Sprint("; restore", names(c.To), " for ", c.TTL, " with number ", c.Number)
+	case c.InPause:
+		return fmt.Sprint("; restore", names(c.To), " for ", c.TTL)
 	case c.Op == lease.Refill:
 		return fmt.Sprint("; refill", names(c.To), " for ", c.TTL)
 	case c.Op == lease.Confirm:
