@@ -106,3 +106,16 @@ func TestASlotThatLeavesAPausedMasterDoesNotEscapeThePause(t *testing.T) {
 		assert.NoError(t, err, "the receiver's other slots go on")
 	}
 }
+
+// Without EXISTS, the script's first use of an undeclared key fails, as on a server that forbids those.
+func TestAClusterThatRefusesTheGuardsKeysGetsTheAdviceToUseAHashTag(t *testing.T) {
+	t.Parallel()
+	c, err := servers.For(t).Cluster(1, 0, `rename-command EXISTS ""`)
+	require.NoError(t, err)
+	addr := c.Shards[0].Master.Addr()
+
+	l := guarded(t, patience, addr, redlock.WithKeyPrefix("app:"))
+	_, err = l.Acquire(t.Context(), "job", redlock.WithOutageTolerance(time.Hour))
+	require.ErrorContains(t, err, `from "app:" to "{app}:"`)
+	awaitPause(t, guarded(t, patience, addr, redlock.WithKeyPrefix("{app}:")), "job")
+}
