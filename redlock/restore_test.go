@@ -199,3 +199,24 @@ func TestALockWithAShortTTLWaitsUntilItsRenewalsCoverThePause(t *testing.T) {
 		requireHolders(t, c, k, 3)
 	})
 }
+
+// A node that has never had the key is refilled before the slower node has granted the renewal that covers its pause.
+func TestALockThatWasTakenWhileANodeWasDownReachesItSoonAfterItsStart(t *testing.T) {
+	for _, hasConnected := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			l := coldLocker(t, c, bothGuards["restart guard"])
+			if hasConnected {
+				warm(t, l)
+			}
+			c.Node(2).SetDelay(20 * time.Millisecond)
+			c.Node(0).Stop()
+			k := acquired(t, l, job, redlock.WithAutoRenew(true))
+
+			time.Sleep(20 * time.Second)
+			require.NoError(t, c.Node(0).RestartEmpty())
+			time.Sleep(time.Second)
+			requireHolders(t, c, k, 3)
+		})
+	}
+}

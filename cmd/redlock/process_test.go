@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -156,7 +157,9 @@ func (p *process) diedOf(s syscall.Signal) bool {
 func output(t *testing.T, cluster *redlocktest.Cluster, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	p := start(t, cluster, args...)
-	require.NoError(t, p.stdin.Close())
+	if err := p.stdin.Close(); !errors.Is(err, os.ErrClosed) { // Wait closes it if the command has ended already.
+		require.NoError(t, err)
+	}
 	status = p.status()
 	return status, strings.Join(p.rest(), "\n"), p.stderr.String()
 }

@@ -249,8 +249,8 @@ var forbiddenKey = regexp.MustCompile(`^NOPERM .* to access .*key`)
 // Use it only if you know that the holder is dead. A living holder notices at its next check (see
 // [redlock.Lock.Context]) or renewal. Until then it works at the same time as the next holder. It may
 // also restore keys during the break, so Break looks again and deletes these. If the holder keeps doing that, Break
-// returns [redlock.ErrTaken]. If a single node restarts or fails over before a living holder has noticed
-// the break, that holder takes its key for forgotten, and restores it under a guard.
+// returns [redlock.ErrTaken]. If a single node restarts or fails over just before or after the break,
+// a living holder takes its key for forgotten, and restores it under a guard.
 //
 // Break waits for every node, up to the node timeout. It returns [redlock.ErrNoQuorum] if so few nodes confirmed that
 // the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
