@@ -32,6 +32,7 @@ type judge struct {
 	flushed  map[int]bool           // nodes that have lost their scripts
 	shared   map[string]bool        // tokens of locks that were handed on
 	forgot   []map[memory]time.Time // by node: until when it would have kept what it forgot
+	evicted  map[int]time.Time      // by node: when it has last evicted a key
 }
 
 // given is a fencing token that was handed out.
@@ -89,6 +90,7 @@ func newJudge(nodes int) judge {
 		confirms: make(map[onNode]int),
 		checks:   make(map[onNode]int),
 		flushed:  make(map[int]bool),
+		evicted:  make(map[int]time.Time),
 		shared:   make(map[string]bool),
 		forgot:   slices.Repeat([]map[memory]time.Time{{}}, nodes),
 	}
@@ -342,7 +344,7 @@ func overdueGrants(failed *redlock.QuorumError) int {
 // noteRefillLocked records which nodes have refused to renew a token, and whether they have set its keys since.
 func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
 	number, isNumber := reply.(int64)
-	switch script.Name {
+	switch plainName(script) {
 	case "renew", "reshare":
 		if isNumber && number != 1 {
 			w.refilled[at] = false
@@ -514,7 +516,7 @@ func (w *world) written(node, client int, script *scripts.Script, _, args []stri
 	case isCheck(script, args) && w.checks[about] > 0:
 		w.checks[about]--
 	case w.misled: // two connections lead to one node, and have no order
-	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && script.Name != "acquire" && script.Name != "share":
+	case !w.silenced[about], w.shared[args[0]], w.flushed[node] && !script.CanSetKeys():
 	default:
 		w.violatedLocked("client %d sends %s %s to node %d after the release", client+1, script.Name, short(args[0]), node+1)
 	}
@@ -618,11 +620,11 @@ func (w *world) support(h *holder, d time.Duration, among ...int) int {
 		if among != nil && !slices.Contains(among, node) {
 			continue
 		}
-		w.mu.Lock()
-		forgot := w.forgot[node]
-		w.mu.Unlock()
 		all := true
 		w.cluster.Node(node).Store(func(s *sim.Store) {
+			w.mu.Lock() // The node is locked first, or it could evict a key that forgot does not have.
+			forgot := w.forgot[node]
+			w.mu.Unlock()
 			for _, name := range h.Names() {
 				ttl, ok := s.Holders(name)[token]
 				now := ok && ttl >= d
@@ -639,14 +641,22 @@ func (w *world) support(h *holder, d time.Duration, among ...int) int {
 
 // noteForgotten notes what a node that is down is about to forget.
 func (w *world) noteForgotten(node int) {
-	forgot := make(map[memory]time.Time)
-	w.cluster.Node(node).Store(func(s *sim.Store) {
-		for _, key := range locks(s) {
-			for token, ttl := range s.Holders(key) {
-				forgot[memory{key, token}] = time.Now().Add(ttl)
-			}
+	w.cluster.Node(node).Store(func(s *sim.Store) { w.noteLost(node, memories(s)) })
+}
+
+// memories returns until when a node keeps each of its locks.
+func memories(s *sim.Store) map[memory]time.Time {
+	all := make(map[memory]time.Time)
+	for _, key := range locks(s) {
+		for token, ttl := range s.Holders(key) {
+			all[memory{key, token}] = time.Now().Add(ttl)
 		}
-	})
+	}
+	return all
+}
+
+// noteLost notes promises that a node does not keep.
+func (w *world) noteLost(node int, forgot map[memory]time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(forgot) == 0 {
@@ -654,7 +664,9 @@ func (w *world) noteForgotten(node int) {
 	}
 	w.counts["forgotten keys"]++
 	all := maps.Clone(w.forgot[node]) // it may be being read
-	maps.Copy(all, forgot)
+	for m, until := range forgot {
+		all[m] = latest(all[m], until) // A restored key may end before the one that it replaces.
+	}
 	w.forgot[node] = all
 }
 

@@ -48,13 +48,10 @@ var (
 )
 
 func stepOf(script *scripts.Script, args []string) string {
-	switch {
-	case script.Name == "guard":
-		return stepAcquire
-	case isCheck(script, args):
+	if isCheck(script, args) {
 		return stepCheck
 	}
-	return script.Name
+	return plainName(script)
 }
 
 // An aimedFault strikes when the nth command of one step of a replica reaches a node.

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"regexp"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,17 +42,15 @@ const (
 
 // promotions is a history of one lock on replicated nodes.
 type promotions struct {
-	record
-	addrs   []string
-	pairs   map[string]*sim.Pair
-	guard   time.Duration
-	last    *redlock.Lock   // the last writer; guarded by mu
-	readers []*redlock.Lock // guarded by mu
+	oneLock
+	addrs []string
+	pairs map[string]*sim.Pair
+	guard time.Duration
 }
 
 func playPromotions(seed uint64, guard time.Duration) *record {
 	cluster := sim.NewCluster(1+2*int(seed%2), seed)
-	h := &promotions{record: newRecord(seed), addrs: cluster.Addrs(), pairs: map[string]*sim.Pair{}, guard: guard}
+	h := &promotions{oneLock: oneLock{record: newRecord(seed)}, addrs: cluster.Addrs(), pairs: map[string]*sim.Pair{}, guard: guard}
 	for i, addr := range h.addrs {
 		h.pairs[addr] = cluster.NewPair(i)
 	}
@@ -130,30 +127,6 @@ func (h *promotions) runProcess(ctx context.Context, r *rand.Rand, client int) {
 		case <-time.After(between(r, time.Millisecond, 8*time.Second)):
 		}
 		h.log("client", "%d released: %v", client+1, k.Release(context.WithoutCancel(ctx)))
-	}
-}
-
-func (h *promotions) acquired(client int, k *redlock.Lock) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.counts["acquired"]++
-	h.logLocked("client", "%d acquired number %d", client+1, k.FencingToken())
-	h.readers = slices.DeleteFunc(h.readers, func(r *redlock.Lock) bool { return r.Validity() == 0 })
-	switch {
-	case len(h.readers) > 0 && k.Shared():
-		h.counts["readers overlapped"]++
-	case len(h.readers) > 0:
-		h.violatedLocked("two holders: a reader for %v more", h.readers[0].Validity())
-	case h.last == nil:
-	case h.last.Validity() > 0:
-		h.violatedLocked("two holders: the other for %v more", h.last.Validity())
-	case !k.Shared() && k.FencingToken() <= h.last.FencingToken():
-		h.violatedLocked("number %d after %d", k.FencingToken(), h.last.FencingToken())
-	}
-	if k.Shared() {
-		h.readers = append(h.readers, k)
-	} else {
-		h.last = k
 	}
 }
 

@@ -107,6 +107,17 @@ func (r *record) logScriptLocked(node, client int, script *scripts.Script, keys,
 	r.logLocked("node", "%d, for client %d: %s %v %v: %v", node+1, client+1, script.Name, keys, tokenFirst(args), readable(reply))
 }
 
+// plainName returns the name that a script has without a guard.
+func plainName(script *scripts.Script) string {
+	switch script.Name {
+	case "guard", "pausable_acquire":
+		return "acquire"
+	case "guard_share", "pausable_share":
+		return "share"
+	}
+	return script.Name
+}
+
 // readable shows the texts in a reply as such.
 func readable(reply any) any {
 	switch r := reply.(type) {

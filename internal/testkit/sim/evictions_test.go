@@ -1,0 +1,112 @@
+package sim_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// TestOneHolderThroughEvictions plays histories on one node and on three, in which writers and readers
+// with unequal TTLs take one lock. The nodes evict any keys, restart, and under the failover guard are
+// replaced by replicas that lag. It is replayed like [TestFencing].
+func TestOneHolderThroughEvictions(t *testing.T) {
+	for _, g := range []guard{underRestartGuard, underFailoverGuard} {
+		t.Run(g.name, func(t *testing.T) {
+			s := newSearch(t, 160, func(seed uint64) *record { return playEvictions(seed, g) })
+			s.require(t, s.run(t))
+			if isBroad() {
+				for _, what := range []string{"acquired", "eviction", "start with data", "start without data", "readers overlapped"} {
+					require.Greater(t, s.counts[what], s.counts["histories"]/10, what)
+				}
+			}
+		})
+	}
+}
+
+func TestEvictionsThatAreAcceptedAreFoundOut(t *testing.T) {
+	for _, g := range []guard{underRestartGuard, underFailoverGuard} {
+		t.Run(g.name, func(t *testing.T) {
+			s := newControl(t, 2000, func(seed uint64) *record {
+				return playEvictions(seed, g, redlock.WithAcceptEviction(true)).only(regexp.MustCompile("two holders"))
+			})
+			require.NotNil(t, s.run(t))
+		})
+	}
+}
+
+func playEvictions(seed uint64, g guard, options ...redlock.Option) *record {
+	const clients = 3
+	s := newSite(seed, g, 1+2*int(seed%2))
+	for client := range clients {
+		s.clients.Go(func() {
+			for r := rand.New(rand.NewPCG(seed, uint64(1+client))); s.ctx.Err() == nil; {
+				s.runProcess(r, client, options)
+			}
+		})
+	}
+
+	// Some accidents come during a pause, and some after it.
+	for range 4 {
+		time.Sleep(pick(s.random, []time.Duration{0, g.pause}) + between(s.random, addressLag, 6*time.Second))
+		for node := range s.pairs {
+			s.accident(node, clients)
+		}
+	}
+	time.Sleep(g.pause + 2*time.Second)
+	return s.end()
+}
+
+// accident makes something happen to a node, or nothing.
+func (s *site) accident(node, clients int) {
+	kinds := 8
+	if s.guard.name == failoverGuard {
+		kinds = 11
+	}
+
+	switch kind := s.random.IntN(kinds); kind {
+	case 0:
+	case 1, 2:
+		s.restart(node, 0, kind == 1)
+	case 8:
+		s.befalls(node, "lag")
+		s.pairs[node].Lag()
+	case 9, 10:
+		var staleUntil []time.Time
+		for range clients {
+			staleUntil = append(staleUntil, time.Now().Add(time.Duration(s.random.IntN(2))*addressLag))
+		}
+		s.befalls(node, "promotion")
+		s.pairs[node].Promote(staleUntil)
+	default:
+		s.evict(node, s.someKeys(node)...)
+	}
+}
+
+// runProcess tries for the lock a few times, with a Locker that knows nothing of the past.
+func (s *site) runProcess(r *rand.Rand, client int, options []redlock.Option) {
+	longest := siteGuard
+	if s.guard.name == failoverGuard { // A further failover may come during the pause.
+		longest -= secondFailover
+	}
+
+	l := s.join(client, options...)
+	defer func() { _ = l.Close() }()
+	for range 1 + r.IntN(6) {
+		role := []redlock.LockOption{redlock.WithTTL(pick(r, []time.Duration{2 * time.Second, longest})), redlock.WithMaxWait(between(r, 0, time.Second))}
+		if r.IntN(3) == 0 {
+			role = append(role, asReader...)
+		}
+		if k, err := l.Acquire(s.ctx, siteLock, role...); err == nil {
+			s.acquired(client, k)
+			endsWithin(s.ctx.Done(), between(r, time.Millisecond, 2*siteGuard))
+			s.log("client", "%d released: %v", client+1, k.Release(context.Background()))
+		}
+		endsWithin(s.ctx.Done(), between(r, 0, 4*time.Second))
+	}
+}
