@@ -22,15 +22,16 @@ const (
 	holdingClient, rivalClient       = 0, 1
 
 	holderTTL = 1500 * time.Millisecond
-	// rivalStall is long enough for the holder to reach the third node, and for its key on the second to expire,
-	// even if that lingers. The rival's attempt is still valid then.
-	rivalStall = 8 * time.Second
+	// rivalStall is long enough for the holder to reach the third node, and for its key on the second to expire.
+	rivalStall = 4 * time.Second
+	// holderLinger is for how much longer the failover guard keeps that key.
+	holderLinger = 4 * time.Second
 )
 
 func TestAHolderDoesNotReplaceAForgottenVote(t *testing.T) {
 	searchVotes(t, func(v *forgottenVote) {
 		v.cutHolder(thirdNode, true)
-		time.Sleep(siteGuard + secondFailover) // The promise of that node ends, and its key lingers no more.
+		time.Sleep(holderTTL + holderLinger + time.Second) // The promise of that node ends, and its key lingers no more.
 		v.stallRival()
 
 		if v.random.IntN(2) == 0 {
@@ -114,8 +115,13 @@ func (v *forgottenVote) cutHolder(node int, on bool) {
 
 // stallRival begins the rival's attempt, and returns when the third node has voted.
 func (v *forgottenVote) stallRival() {
+	stall := rivalStall
+	if v.guard.name == failoverGuard {
+		stall += holderLinger
+	}
+
 	v.mu.Lock()
-	v.rivalArrives = time.Now().Add(rivalStall)
+	v.rivalArrives = time.Now().Add(stall)
 	v.mu.Unlock()
 	v.attempts.Go(func() { v.try(rivalClient, v.rival) })
 

@@ -14,6 +14,8 @@ const (
 	shortestGap = 2 * time.Second
 	// siteRenewal is the longest time between two renewals of a lock whose TTL is the guard.
 	siteRenewal = siteGuard / 3
+	// siteValidity is for how long its holder relies on a renewal.
+	siteValidity = time.Duration(float64(siteGuard) * (1 - redlock.DefaultDriftFactor))
 	// reconnection is how long a holder may need to reach a node that is back, and to set its keys there.
 	reconnection = time.Second
 )
@@ -33,7 +35,7 @@ var ordeals = []ordeal{
 	{"three nodes restart slowly in turn", underFailoverGuard, 3, func(s *site) { s.restartInTurn(secondFailover + shortestGap) }},
 	{"three nodes evict in turn", underRestartGuard, 3, (*site).evictInTurn},
 	{"three nodes evict in turn", underFailoverGuard, 3, (*site).evictInTurn},
-	{"the only node restarts", underRestartGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteGuard), true) }},
+	{"the only node restarts", underRestartGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteValidity), true) }},
 	{"the only node restarts", underFailoverGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteGuard-secondFailover), true) }},
 	{"a replica without the lock takes over", underFailoverGuard, 1, func(s *site) { s.replace(0, s.outageWithin(siteGuard-secondFailover)) }},
 }
