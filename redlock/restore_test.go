@@ -220,3 +220,22 @@ func TestALockThatWasTakenWhileANodeWasDownReachesItSoonAfterItsStart(t *testing
 		})
 	}
 }
+
+// The check that follows the restart leaves out the node that owes a reply, and so finds no quorum.
+func TestAKeyIsRestoredSoonAlthoughARenewalWasUnderWay(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c, bothGuards["restart guard"], redlock.WithNodeTimeout(2*time.Second))
+		k := acquired(t, l, job, redlock.WithAutoRenew(true))
+		c.Node(0).Stop()
+		time.Sleep(time.Millisecond)
+		c.Node(2).SetReplyDelay(time.Second)
+		go func() { assert.NoError(t, k.Renew(t.Context())) }()
+
+		time.Sleep(100 * time.Millisecond)
+		c.Node(2).SetReplyDelay(0)
+		require.NoError(t, c.Node(0).RestartEmpty())
+		time.Sleep(1900 * time.Millisecond)
+		requireHolders(t, c, k, 3)
+	})
+}

@@ -38,7 +38,9 @@ func (g Guard) AtHome(c *Call, owned *slots.Set, listing bool) *Call {
 }
 
 // HomeKeys returns a pattern for the keys that [Guard.AtHome] uses.
-func (g Guard) HomeKeys() string { return calledPrefix + g.KeyPrefix + "*" }
+func (g Guard) HomeKeys() string {
+	return strings.Replace(homeStem(g.KeyPrefix, 0), slots.Tag(0), "{*}", 1) + "*"
+}
 
 // ParseNoHome reads why a server has refused the keys of [Guard.AtHome], from an error reply without its
 // generic beginning.

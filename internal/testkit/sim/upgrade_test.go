@@ -93,13 +93,15 @@ func (h *upgrade) restart(i int, patient bool) {
 	node.SetUptime(0) // Its clock is right.
 	time.Sleep(loads)
 	node.SetErrors(sim.NoErrors)
-	if patient {
-		for !h.checkIsClean() {
-			time.Sleep(250 * time.Millisecond)
-		}
-		h.log("node", "check is clean")
-		time.Sleep(h.ttl)
+	if !patient {
+		return // Even a second would be enough for the holders to restore their keys.
 	}
+
+	for !h.checkIsClean() {
+		time.Sleep(250 * time.Millisecond)
+	}
+	h.log("node", "check is clean")
+	time.Sleep(h.ttl)
 	h.sleeper.Store(0)
 	time.Sleep(time.Second)
 	h.hold(sleeper)
