@@ -225,11 +225,11 @@ func TestALockThatWasTakenWhileANodeWasDownReachesItSoonAfterItsStart(t *testing
 func TestAKeyIsRestoredSoonAlthoughARenewalWasUnderWay(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
-		l := newLocker(t, c, bothGuards["restart guard"], redlock.WithNodeTimeout(2*time.Second))
+		l := newLocker(t, c, bothGuards["restart guard"])
 		k := acquired(t, l, job, redlock.WithAutoRenew(true))
 		c.Node(0).Stop()
 		time.Sleep(time.Millisecond)
-		c.Node(2).SetReplyDelay(time.Second)
+		c.Node(2).SetReplyDelay(450 * time.Millisecond)
 		go func() { assert.NoError(t, k.Renew(t.Context())) }()
 
 		time.Sleep(100 * time.Millisecond)
