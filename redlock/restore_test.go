@@ -2,7 +2,6 @@ package redlock_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,8 +65,7 @@ func requireHeld(t *testing.T, l *redlock.Locker, locks []*redlock.Lock) {
 	}
 }
 
-// A short outage leaves the node's own promise. After a long one, a renewal must cover the pause, which
-// does not help a reader.
+// A short outage leaves the node's own promise. After a long one, a renewal must cover the pause.
 func TestHeldLocksSurviveARollingRestart(t *testing.T) {
 	for _, down := range []time.Duration{0, 4 * time.Second, 15 * time.Second} {
 		t.Run(fmt.Sprint(down), func(t *testing.T) {
@@ -75,9 +73,6 @@ func TestHeldLocksSurviveARollingRestart(t *testing.T) {
 				c := newCluster(t, 3)
 				l := newLocker(t, c, bothGuards["restart guard"])
 				locks := holdEachKind(t, l)
-				if down > 4*time.Second {
-					locks = slices.DeleteFunc(locks, (*redlock.Lock).Shared)
-				}
 				for i := range 6 {
 					restartEmpty(t, c.Node(i%3), down)
 					time.Sleep(2 * time.Second)
@@ -87,6 +82,21 @@ func TestHeldLocksSurviveARollingRestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLocksThatAreAcquiredDuringARollingRestartSurviveIt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c, bothGuards["restart guard"])
+		c.Node(0).Stop()
+		locks := holdEachKind(t, l)
+		for i := range 3 {
+			restartEmpty(t, c.Node(i), time.Second)
+			time.Sleep(2 * time.Second)
+		}
+		time.Sleep(time.Minute)
+		requireHeld(t, l, locks)
+	})
 }
 
 func TestHeldLocksSurviveQuickRestartsOfSeveralNodesUnderEitherGuard(t *testing.T) {

@@ -22,7 +22,7 @@
 //     known to have none, also after a command that was lost with its connection.
 //  8. resume: The keys of a lock that is being taken over belong to the previous holder, until Accept.
 //  9. restore: A refill passes a guard's pause only if the node cannot have voted for a rival, or if a
-//     writer's quorum outlasts that vote. A list's only node is refilled if its new server pauses.
+//     quorum outlasts that vote. A list's only node is refilled if its new server pauses.
 //
 // # What the caller owes
 //

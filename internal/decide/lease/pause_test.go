@@ -246,7 +246,7 @@ var pauseConfigs = []config{
 	{name: "one-pause-break", about: "three nodes pause, and somebody deletes the keys", ttl: 3, guard: 3, losses: 1, alone: true, renews: true, breaks: true, prompt: true, safety: true, passes: both},
 	{name: "two-pause", about: "three nodes, one restart; 2 attempts", ttl: 2, guard: 2, losses: 1, renews: true, passive: true, prompt: true, tries: 2, safety: true, passes: both},
 	{name: "two-pause-short", large: true, about: "the holder has the shorter TTL", ttl: 3, short: 2, guard: 3, losses: 1, renews: true, passive: true, prompt: true, tries: 2, safety: true, passes: both},
-	{name: "two-pause-reader", large: true, about: "the holder is a reader", readers: 1, ttl: 2, guard: 2, losses: 1, renews: true, passive: true, prompt: true, bare: true, tries: 2, safety: true, passes: ownPromise},
+	{name: "two-pause-reader", large: true, about: "the holder is a reader", readers: 1, ttl: 2, guard: 2, losses: 1, renews: true, passive: true, prompt: true, bare: true, tries: 2, safety: true, passes: both},
 	{name: "two-pause-evict", large: true, about: "two evictions", ttl: 2, guard: 2, losses: 2, evicts: true, renews: true, passive: true, prompt: true, tries: 2, safety: true, passes: both},
 	{name: "two-pause-moving", large: true, about: "a client of three nodes, and one that moves from one of them", moving: Lists{0b111, 0b1}, ttl: 2, guard: 2, losses: 1, renews: true, prompt: true, tries: 2, safety: true, passes: both},
 	{name: "two-pause-slow", large: true, about: "three nodes, one restart, and replies that take time", ttl: 2, guard: 2, losses: 1, renews: true, passive: true, tries: 2, safety: true, passes: both},

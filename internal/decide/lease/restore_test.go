@@ -62,10 +62,3 @@ func TestAPassReliesOnAPromiseOnlyWithinTheLimitLessItsDrift(t *testing.T) {
 		assert.Equal(t, want, heldOnOneNode(lease.Lease{RestoresFor: test.limit, Floor: test.floor}).Pass(0), name)
 	}
 }
-
-func TestAReaderPassesAPauseOnlyOnTheNodesOwnPromise(t *testing.T) {
-	pass := heldOnOneNode(lease.Lease{RestoresFor: math.MaxInt64, Shared: true}).Pass(0)
-	beforeTheClock := lease.Pause{LostAt: -sec, Guard: 10 * sec}
-	assert.True(t, pass.Admits(start+8*sec, beforeTheClock))
-	assert.False(t, pass.Admits(start+9*sec, beforeTheClock))
-}

@@ -54,7 +54,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	f.Uint64Var(&reply.Server, "server", 0, "the server that has replied")
 	previous := f.Int("previous", 0, "")
 	nodes := f.Int("nodes", 3, "")
-	first := lease.Lease{TTL: 10 * time.Second, Drift: 1600 * time.Millisecond}
+	first := lease.Lease{TTL: 10 * time.Second, Drift: 1600 * time.Millisecond, Guarded: true}
 	f.BoolVar(&first.Shared, "reader", false, "")
 	f.BoolVar(&first.NoRefill, "no-refill", false, "")
 	f.DurationVar(&first.RestoresFor, "limit", math.MaxInt64, "")

@@ -61,7 +61,7 @@ func playOrdeal(seed uint64, o ordeal) *record {
 	}
 
 	var held []*redlock.Lock
-	if s.reads = s.random.IntN(3) == 0; s.reads {
+	if s.random.IntN(3) == 0 {
 		held = append(held, s.hold(0, s.join(0), asReader...), s.hold(1, s.join(1), asReader...))
 	} else {
 		held = append(held, s.hold(0, s.join(0)))
@@ -88,15 +88,10 @@ func playOrdeal(seed uint64, o ordeal) *record {
 }
 
 // restartInTurn restarts each node without its data. Some are back while their promises still run, and
-// some later, which only a writer survives. Half of the gaps are the shortest, since only those need a renewal
-// ahead of its time.
+// some later. Half of the gaps are the shortest, since only those need a renewal ahead of its time.
 func (s *site) restartInTurn(gap time.Duration) {
 	for _, node := range s.random.Perm(len(s.pairs)) {
-		down := s.outageWithin(siteRestoring)
-		if !s.reads {
-			down = pick(s.random, []time.Duration{down, between(s.random, 0, 2*siteGuard)})
-		}
-		s.restart(node, down, true)
+		s.restart(node, between(s.random, 0, pick(s.random, []time.Duration{time.Second, 2 * siteGuard})), true)
 		time.Sleep(gap + pick(s.random, []time.Duration{0, between(s.random, 0, s.guard.pause)}))
 	}
 }

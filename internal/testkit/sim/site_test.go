@@ -36,7 +36,6 @@ var (
 // A site is a history of one lock under a guard, on caches that have replicas.
 type site struct {
 	oneLock
-	reads   bool // The lock that must survive is held by readers.
 	guard   guard
 	random  *rand.Rand // Only the goroutine that plays the history uses it.
 	cluster *sim.Cluster
