@@ -65,6 +65,7 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 	line := strings.TrimSpace(manual.DeploymentGate.Text(t))
 
 	const guard = "REDLOCK_FAILOVER_GUARD=10s "
+	cache := []string{"maxmemory 1gb", "maxmemory-policy volatile-lru"}
 	for name, test := range map[string]struct {
 		variables string
 		settings  []string
@@ -74,7 +75,8 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 	}{
 		"a guarded server":      {variables: guard, passes: true},
 		"no guard":              {},
-		"eviction":              {variables: guard, settings: []string{"maxmemory 1gb", "maxmemory-policy volatile-lru"}},
+		"eviction that pauses":  {variables: guard, settings: cache, passes: true},
+		"accepted eviction":     {variables: guard + "REDLOCK_ACCEPT_EVICTION=true ", settings: cache},
 		"a wrong variable":      {variables: "REDLOCK_FAILOVER_GUARD=soon "},
 		"a malformed TTL":       {variables: guard + "REDLOCK_TTL=10 ", summary: "correct REDLOCK_TTL"},
 		"a TTL above the guard": {variables: guard + "REDLOCK_TTL=11s "},

@@ -142,16 +142,23 @@ func (p *peer) answer(command string, args []string) any {
 	case "SCAN":
 		return p.scan(args)
 	case "CLUSTER":
-		reply := p.send(0, command, args)
-		if _, ok := reply.([]any); ok && strings.EqualFold(args[0], "SLOTS") {
-			// The real map would lead the client past the mock.
-			self, _ := p.client.LocalAddr().(*net.TCPAddr)
-			return []any{[]any{int64(0), int64(16383), []any{[]byte(loopback), int64(self.Port), fmt.Append(nil, "mock", self.Port)}}}
-		}
-		return reply
+		return p.describeCluster(args)
 	}
 	keys, _ := redis.Strings(p.send(0, "COMMAND", append([]string{"GETKEYS", command}, args...)), nil)
 	return p.route(keys, command, args)
+}
+
+// describeCluster shows the mock in place of its only server, whose address would lead the client past it.
+func (p *peer) describeCluster(args []string) any {
+	self, _ := p.client.LocalAddr().(*net.TCPAddr)
+	switch reply := p.send(0, "CLUSTER", args).(type) {
+	case []any:
+		return []any{[]any{int64(0), int64(16383), []any{[]byte(loopback), int64(self.Port), p.send(0, "CLUSTER", []string{"MYID"})}}}
+	case []byte:
+		return regexp.MustCompile(`:\d+@`).ReplaceAll(reply, fmt.Appendf(nil, ":%d@", self.Port))
+	default:
+		return reply
+	}
 }
 
 func (p *peer) login(args []string) any {

@@ -29,7 +29,12 @@ func Guardable(key string) *Call { return newCall(guardable, []string{key}, "TIM
 // ConfirmInfo is [Guardable] for INFO alone. Its reply is the INFO that a script sees.
 func ConfirmInfo(key string) *Call { return newCall(guardable, []string{key}) }
 
-// TriesGuard reports whether the call comes from [Guardable] or [ConfirmInfo].
+// UseUndeclared fails as [Guard.AtHome] would if the server of the key lets scripts use only declared keys.
+func UseUndeclared(key string) *Call {
+	return newCall(guardable, []string{key}, homes, inSlot(sideKey(calledPrefix, ofLock, key)))
+}
+
+// TriesGuard reports whether the call comes from [Guardable], [ConfirmInfo] or [UseUndeclared].
 func (c *Call) TriesGuard() bool { return c.Script == guardable }
 
 // Inspected is the state of one key on a node.

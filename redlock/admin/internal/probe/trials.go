@@ -60,6 +60,7 @@ func (s subject) trials(name, owner string) []trial {
 		{s.noteListing, scripts.Scan(scripts.FirstPage, name, 1)},
 		{s.noteConfirmation, scripts.ConfirmInfo(s.Key)},
 		{firstFailure(&f.Guardable), scripts.Guardable(s.Key)},
+		{firstFailure(&f.Undeclared), scripts.UseUndeclared(s.Key)},
 	}
 }
 
