@@ -45,19 +45,19 @@ func TestPromises(t *testing.T) {
 
 // In this history, two of three nodes refuse a renewal, but the first is refilled before the second replies.
 func TestARefillDuringARefusedRenewalBreaksNoPromise(t *testing.T) {
-	replayRareEvent(t, 3165945454, onCaches, "refused by most, but not lost")
+	replayRareEvent(t, 453646413, "refused by most, but not lost")
 }
 
 // In this history, a try gets its second vote only when a rival releases it, after the try's maximum hold.
 func TestATieThatOutlastsTheMaximumHoldBreaksNoPromise(t *testing.T) {
-	replayRareEvent(t, 2953343087, nil, "granted after the maximum hold")
+	replayRareEvent(t, 2953343087, "granted after the maximum hold")
 }
 
 // replayRareEvent judges the history of a seed many times, and requires that the judge counts the event.
-// Scheduling and jitter follow no seed, so only some of the replays get there.
-func replayRareEvent(t *testing.T, seed uint64, change func(*plan), event string) {
+// Scheduling and jitter follow no seed, so only about a third of the replays get there.
+func replayRareEvent(t *testing.T, seed uint64, event string) {
 	t.Helper()
-	s := newControl(t, 100, func(uint64) *record { return playWorld(seed, change) })
+	s := newControl(t, 100, func(uint64) *record { return playWorld(seed, nil) })
 	s.require(t, s.run(t))
 	if *histories == 0 { // The flag may ask for too few replays.
 		require.Positive(t, s.counts[event], "the seed no longer leads to this history")

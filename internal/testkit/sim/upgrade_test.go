@@ -81,8 +81,10 @@ func (h *upgrade) restart(i int, patient bool) {
 	if k, err := sleeper.TryAcquire(context.Background(), "before sleeping"); err == nil {
 		_ = k.Release(context.Background())
 	}
-	time.Sleep(time.Second)
-	h.sleeper.Store(int64(len(h.lockers)))
+	if patient { // Even this second would be enough for the holders to restore their keys on the last node.
+		time.Sleep(time.Second)
+		h.sleeper.Store(int64(len(h.lockers)))
+	}
 
 	down, loads := between(r, 0, 5*time.Second), between(r, 0, 40*time.Second)
 	h.log("node", "%d is down for %v, and loads for %v", i+1, down, loads)
@@ -94,7 +96,7 @@ func (h *upgrade) restart(i int, patient bool) {
 	time.Sleep(loads)
 	node.SetErrors(sim.NoErrors)
 	if !patient {
-		return // Even a second would be enough for the holders to restore their keys.
+		return
 	}
 
 	for !h.checkIsClean() {
