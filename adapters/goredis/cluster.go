@@ -47,6 +47,7 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 		node.Address += "?" + spares.Encode()
 	}
 
+	compat.SetFailsOver(&node)
 	if members.differ() {
 		compat.SetAccess(&node, members.accessTo)
 	}

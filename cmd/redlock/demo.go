@@ -41,6 +41,8 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 				if options.Nodes, options.Reach, err = nodeOptions(ctx, c, logger(c)); err != nil {
 					return err
 				}
+				// The demo restarts no server, and new ones would pause for longer than it lasts.
+				options.Reach = append(options.Reach, withoutDefaultGuards)
 			}
 
 			ok, err := demo.Run(ctx, options)

@@ -69,7 +69,7 @@ func TestEveryFieldOfAPoolHasASource(t *testing.T) {
 		set, plain := with(field), new(config.Locker)
 		options := &config.Locker{Node: set, KeyPrefix: set.KeyPrefix, Clock: set.Clock}
 		var shared pool.Config
-		config.GuardsOf(set).Raise(&shared)
+		config.RaiseGuards(&shared, set)
 		assert.Equal(t, want, source{
 			given:  has(plain.PoolConfig(set, plain)),
 			list:   has(plain.PoolConfig(pool.Config{}, options)),

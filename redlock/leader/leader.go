@@ -15,7 +15,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"math"
 	"strings"
 	"time"
@@ -47,8 +46,8 @@ const (
 // pause doubles each time, up to a minute. Errors that lead returns while it leads, and failures to get the lock, go to
 // the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
 //
-// If the Locker has no logger, Run reports to [slog.Default] that it cannot reach a quorum of nodes,
-// as with a wrong port. It does so once a minute at most.
+// If the Locker has no logger, [log/slog.Default] gets these lines. It hears only once a minute that Run cannot
+// reach a quorum of nodes, as with a wrong port.
 //
 // A logger that blocks does not keep Run from competing. While one line is being written, Run drops
 // further ones. Before it returns, it waits for the line that is being written.
@@ -119,7 +118,7 @@ type candidate struct {
 
 	competed   bool          // it has led, or others were ahead of it
 	failure    error         // the latest permanent failure
-	quietUntil time.Duration // the default logger gets nothing before then
+	quietUntil time.Duration // the default logger hears of no outage before then
 	logging    chan struct{} // is full while a line is being written
 }
 
@@ -134,12 +133,15 @@ func (c *candidate) note(err error) {
 	}
 }
 
-// log reports why the candidate does not lead, and never blocks. It does not use the Locker's queue,
-// because Locker.Close would then wait for a default logger that the program has not chosen.
+// log reports why the candidate does not lead, and never blocks.
 func (c *candidate) log(err error) {
 	logger := c.locker.Logger
-	if now := c.locker.Clock.Elapsed(); logger == config.NoLogger && errors.Is(err, redlock.ErrNoQuorum) && now >= c.quietUntil {
-		logger, c.quietUntil = slog.Default(), now+time.Minute
+	if logger == config.DefaultLogger && errors.Is(err, redlock.ErrNoQuorum) {
+		now := c.locker.Clock.Elapsed()
+		if now < c.quietUntil {
+			return
+		}
+		c.quietUntil = now + time.Minute
 	}
 
 	select {

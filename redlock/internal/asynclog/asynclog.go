@@ -14,14 +14,15 @@ const Size = 1024
 
 // A Queue passes lines on to a handler, in order, on a goroutine that runs only while lines wait.
 type Queue struct {
-	to     slog.Handler
-	writer sync.WaitGroup
+	to slog.Handler
 
 	mu      sync.Mutex // mu guards the fields below.
 	lines   []line
 	dropped int // dropped counts the lines that were dropped since the last report of that.
 	writing bool
 	closed  bool
+
+	idle chan struct{} // idle is closed once the latest writer has nothing more to write.
 }
 
 type line struct {
@@ -30,17 +31,21 @@ type line struct {
 }
 
 // New returns a queue for the handler of a logger.
-func New(to *slog.Logger) *Queue { return &Queue{to: to.Handler()} }
+func New(to *slog.Logger) *Queue {
+	q := &Queue{to: to.Handler(), idle: make(chan struct{})}
+	close(q.idle)
+	return q
+}
 
 // Logger returns a logger that never waits for the queue's handler.
 func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q, q.to}) }
 
-// Close waits until the lines so far are written. Later ones are ignored.
-func (q *Queue) Close() {
+// Close makes the queue ignore later lines. The result is closed once the lines so far are written.
+func (q *Queue) Close() <-chan struct{} {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.closed = true
-	q.mu.Unlock()
-	q.writer.Wait()
+	return q.idle
 }
 
 func (q *Queue) add(l line) {
@@ -54,12 +59,14 @@ func (q *Queue) add(l line) {
 		q.lines = append(q.lines, l)
 		if !q.writing {
 			q.writing = true
-			q.writer.Go(q.write)
+			q.idle = make(chan struct{})
+			go q.write(q.idle)
 		}
 	}
 }
 
-func (q *Queue) write() {
+func (q *Queue) write(idle chan<- struct{}) {
+	defer close(idle)
 	for lines := q.take(); lines != nil; lines = q.take() {
 		for _, l := range lines {
 			_ = l.to.Handle(context.Background(), l.record) // A slog.Logger ignores this error, too.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -53,9 +54,10 @@ func Run(ctx context.Context, o Options) (ok bool, err error) {
 	}
 	defer c.close()
 
+	silent := slog.New(slog.DiscardHandler) // The picture shows the faults.
 	var all [lockers]*redlock.Locker
 	for i := range all {
-		all[i], err = redlock.New(c.addrs, append([]redlock.Option{redlock.WithTTL(ttl), redlock.WithNodeTimeout(nodeTimeout)},
+		all[i], err = redlock.New(c.addrs, append([]redlock.Option{redlock.WithTTL(ttl), redlock.WithNodeTimeout(nodeTimeout), redlock.WithLogger(silent)},
 			append(slices.Clone(o.Reach), redlock.WithDialer(c.dial))...)...)
 		if err != nil {
 			return false, err

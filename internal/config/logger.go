@@ -1,0 +1,28 @@
+package config
+
+import (
+	"context"
+	"log/slog"
+)
+
+// DefaultLogger is the logger of a Locker that was given none. It passes warnings and errors to
+// whichever logger is [slog.Default] at the time, since programs often set that after making a Locker.
+var DefaultLogger = slog.New(defaultHandler{})
+
+type defaultHandler struct{}
+
+func (defaultHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && slog.Default().Enabled(ctx, level)
+}
+
+func (defaultHandler) Handle(ctx context.Context, r slog.Record) error {
+	return slog.Default().Handler().Handle(ctx, r)
+}
+
+func (defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return slog.Default().Handler().WithAttrs(attrs)
+}
+
+func (defaultHandler) WithGroup(name string) slog.Handler {
+	return slog.Default().Handler().WithGroup(name)
+}

@@ -1,0 +1,78 @@
+package redlock
+
+import (
+	"cmp"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/pool"
+)
+
+// This file tells of the default guard, to a user who may never have heard of it.
+
+// warnedOfVariable keeps a program that makes a Locker for each lock from flooding its log.
+var warnedOfVariable atomic.Bool
+
+// warnOfVariable logs that the variable has turned the guard off, once in a process. It bypasses the
+// Locker's queue, since a short program may exit without Close.
+func warnOfVariable(c *config.Locker) {
+	if c.Guard == config.OffByVariable && !warnedOfVariable.Swap(true) {
+		cmp.Or(c.Alarms, c.Logger).Warn("REDLOCK_NO_GUARD has turned the default guard off, " +
+			"so a restart, failover or eviction can give a lock two holders; do not set it in production")
+	}
+}
+
+// wayOut says how to turn off the default guard of one of the Locker's lists, if it has that guard.
+func (l *Locker) wayOut(list lease.Set) string {
+	c, lists := l.config, l.set.Lists
+	switch {
+	case list != lists.Current:
+		return c.WayOut(c.Previous)
+	case c.Previous != nil && !lists.Moving(): // Only the guards change, so the nodes have those of both lists.
+		return cmp.Or(c.WayOut(c), c.WayOut(c.Previous))
+	}
+	return c.WayOut(c)
+}
+
+// pauseNotice is when the pause ends that was last logged, on the clock of the Locker.
+type pauseNotice struct{ until atomic.Int64 }
+
+// announcePause logs that a caller waits for a pause of the default guard. However many callers wait, and
+// however often the pause begins again, there is no further line before the end that this one names.
+//
+// The pools log pauses too, but not that a longer lock must wait for longer.
+func (l *Locker) announcePause(m *miss) {
+	logged := l.pauseNotice.until.Load()
+	if m.wayOut == "" || int64(l.now()) < logged || !l.pauseNotice.until.CompareAndSwap(logged, int64(m.pauseEnd+pauseSlack)) {
+		return
+	}
+
+	var cause string
+	for _, n := range m.Nodes {
+		if errors.Is(n.Err, pool.ErrRestarted) {
+			cause = n.Addr + ": " + n.Err.Error()
+		}
+	}
+	cmp.Or(l.config.Alarms, l.log).Warn("waiting for the end of a guard's pause",
+		"names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", refusal.PauseRemedy(m.wayOut))
+}
+
+// defaultLogLimit is how long Close waits for the default logger, which blocks if nobody reads standard error.
+const defaultLogLimit = time.Second
+
+// closeLog waits for the lines that are queued. A logger that the program has not chosen must not hang it.
+func (l *Locker) closeLog() {
+	var limit <-chan time.Time
+	if l.config.Logger == config.DefaultLogger {
+		limit = time.After(defaultLogLimit)
+	}
+
+	select {
+	case <-l.logQueue.Close():
+	case <-limit:
+	}
+}
