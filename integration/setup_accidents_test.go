@@ -21,6 +21,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
 )
 
 var accidents = flag.Bool("accidents", false, "take held locks through failovers, with the settings of the manual's recipes")
@@ -93,10 +94,11 @@ func TestARecipeKeepsLocksThroughTheRestartAndCrashOfIndependentServers(t *testi
 	t.Parallel()
 	r := slowRecipe(t, manual.QuorumRecipe)
 	three := r.startThree()
-	time.Sleep(r.duration("RESTART_GUARD")*5/4 + time.Second) // New servers pause too.
+	const pause = redlock.DefaultTTL * 5 / 4
+	time.Sleep(pause + time.Second) // New servers pause too.
 	r.holdThrough(func() {
 		require.NoError(t, three[0].Restart())
-		time.Sleep(r.duration("RESTART_GUARD") * 5 / 4)
+		time.Sleep(pause)
 	}, func() {
 		require.NoError(t, three[1].Kill())
 	})
@@ -119,9 +121,9 @@ func (r *recipe) holdThrough(accidents ...func()) {
 	callers := []*exec.Cmd{holder, r.start("exec ./program"), r.start("exec redlock run job -- true")}
 	time.Sleep(2 * time.Second) // for the locks to reach all servers
 	for i, accident := range accidents {
-		callers = append(callers, r.start(fmt.Sprintf("sleep 0.5; exec redlock run --once 50s --long-window --wait ${REDLOCK_OUTAGE_TOLERANCE:-5s} due%d -- true", i)))
+		callers = append(callers, r.start(fmt.Sprintf("sleep 0.5; exec redlock run --once 50s ${REDLOCK_FAILOVER_GUARD:+--long-window} --wait ${REDLOCK_OUTAGE_TOLERANCE:-5s} due%d -- true", i)))
 		accident()
-		time.Sleep(r.duration("TTL")) // No lock lasts this long without a renewal.
+		time.Sleep(r.ttl()) // No lock lasts this long without a renewal.
 	}
 	require.NoError(t, in.Close())
 	for _, caller := range callers {
@@ -151,6 +153,14 @@ func (r *recipe) order(s *servers.Server, line string) {
 	words := strings.Fields(line)
 	_, err := s.Do(words[0], redis.Args{}.AddFlat(words[1:])...)
 	require.NoError(r.t, err, line)
+}
+
+// ttl returns the TTL of the recipe's clients.
+func (r *recipe) ttl() time.Duration {
+	if !strings.Contains(r.blocks["sh"][0], "REDLOCK_TTL=") {
+		return redlock.DefaultTTL
+	}
+	return r.duration("TTL")
 }
 
 // duration returns the value of one of the recipe's variables.

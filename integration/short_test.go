@@ -3,6 +3,7 @@
 package integration_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -19,22 +20,22 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// lockTimes are the TTL and the failover guard of one of the manual's recipes.
+// lockTimes are the TTL of a call, and the explicit failover guard of its Locker, if it has one.
 type lockTimes struct{ ttl, guard time.Duration }
 
-func timesOfRecipe(t *testing.T, section manual.Section) lockTimes {
-	t.Helper()
-	r := readRecipe(t, section)
-	r.local = strings.NewReplacer()
-	return lockTimes{ttl: r.duration("TTL"), guard: r.duration("FAILOVER_GUARD")}
+func (times lockTimes) pause() time.Duration {
+	const margin = 4 * time.Second
+	return cmp.Or(times.guard, times.ttl+margin) + margin
 }
 
-func (times lockTimes) pause() time.Duration { return times.guard + 4*time.Second }
-
+// newLocker returns a Locker with the default TTL, so that long work passes its own to each call.
 func (times lockTimes) newLocker(t *testing.T, addr string) *redlock.Locker {
 	t.Helper()
-	locker, err := redlock.New([]string{addr}, redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(2*time.Second),
-		redlock.WithTTL(times.ttl), redlock.WithFailoverGuard(times.guard), redlock.WithOutageTolerance(15*time.Second))
+	opts := []redlock.Option{redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(2 * time.Second), redlock.WithOutageTolerance(15 * time.Second)}
+	if times.guard > 0 {
+		opts = append(opts, redlock.WithFailoverGuard(times.guard))
+	}
+	locker, err := redlock.New([]string{addr}, opts...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = locker.Close() }) // A holder that is cut off cannot release its lock.
 	return locker
@@ -42,7 +43,18 @@ func (times lockTimes) newLocker(t *testing.T, addr string) *redlock.Locker {
 
 func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *testing.T) {
 	t.Parallel()
-	short, long := timesOfRecipe(t, manual.ShortRecipe), timesOfRecipe(t, manual.OneRedisRecipe)
+	r := readRecipe(t, manual.OneRedisRecipe)
+	r.local = strings.NewReplacer()
+	short, long := lockTimes{ttl: redlock.DefaultTTL}, lockTimes{ttl: r.ttl()}
+	left, err := r.shell(manual.ShortRecipe.Blocks(t)["sh"][0] + "env")
+	require.NoError(t, err)
+	require.NotRegexp(t, "_TTL|_GUARD", left, "short work has the defaults")
+
+	// The steps for changing the TTL give each client this guard in between.
+	guard, err := time.ParseDuration(manual.GuardWhileTheTTLChanges.Text(t))
+	require.NoError(t, err)
+	guardedShort, guardedLong := lockTimes{short.ttl, guard}, lockTimes{long.ttl, guard}
+
 	cases := []struct {
 		name          string
 		holder, rival lockTimes
@@ -51,6 +63,9 @@ func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *t
 		{name: "order", holder: short, rival: short},
 		{name: "index", holder: long, rival: long},
 		{name: "a name with both times", holder: long, rival: short, twoHolders: true}, // The manual forbids this.
+		{name: "the guard comes or goes beside the short TTL", holder: guardedShort, rival: short},
+		{name: "the TTL changes", holder: guardedLong, rival: guardedShort},
+		{name: "the guard comes or goes beside the long TTL", holder: guardedLong, rival: long},
 	}
 	g, err := servers.For(t).Group("locks", 1, 0)
 	require.NoError(t, err)
@@ -63,7 +78,7 @@ func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *t
 	oldMaster := proxy.Front(t, []string{g.Master.Addr()})[0]
 	held := map[string]*redlock.Lock{}
 	for _, c := range cases {
-		held[c.name], err = c.holder.newLocker(t, oldMaster.Addr()).Acquire(t.Context(), c.name, redlock.WithAutoRenew(true))
+		held[c.name], err = c.holder.newLocker(t, oldMaster.Addr()).Acquire(t.Context(), c.name, redlock.WithTTL(c.holder.ttl), redlock.WithAutoRenew(true))
 		require.NoError(t, err)
 	}
 	oldMaster.Refuse()
@@ -80,7 +95,7 @@ func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *t
 				earliest := failedOver.Add(c.rival.pause() - time.Millisecond)
 				assert.WithinRange(t, time.Now(), earliest, earliest.Add(10*time.Second), c.name)
 				return nil
-			}), c.name)
+			}, redlock.WithTTL(c.rival.ttl)), c.name)
 		})
 	}
 }

@@ -51,7 +51,7 @@ func TestTheManualTurnsTLSOnUnderAHeldLock(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, string(saved), "\nport 0\n")
 
-	time.Sleep(f.duration("TTL")) // No lock lasts this long without a renewal.
+	time.Sleep(f.ttl()) // No lock lasts this long without a renewal.
 	f.handOver(secure, "redlock run")
 	f.holder.finish()
 }

@@ -38,9 +38,10 @@ func settingsOf(t *testing.T, variables []string) *config.Locker {
 }
 
 func TestTheTableOfVariablesHasEachOneWithItsDefault(t *testing.T) {
-	unset := settingsOf(t, nil)
+	unset, unguarded := settingsOf(t, nil), settingsOf(t, []string{"FAILOVER_GUARD=0"})
+	assert.Equal(t, redlock.DefaultTTL, unset.Lock.TTL)
 	defaults := map[string][]time.Duration{
-		"REDLOCK_TTL":              {unset.Lock.TTL, redlock.DefaultTTL},
+		"REDLOCK_TTL":              {unset.Lock.TTL, unguarded.Lock.TTL},
 		"REDLOCK_OUTAGE_TOLERANCE": {unset.Lock.OutageTolerance},
 		"REDLOCK_NODE_TIMEOUT":     {unset.Node.Timeout},
 		"REDLOCK_FAILOVER_DELAY":   {connpolicy.DefaultDelay},
@@ -70,7 +71,7 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		failover  time.Duration
 	}{
 		{"#one-redis", recipeVariables(t, manual.OneRedisRecipe), outage.Survived(30 * time.Second)},
-		{"#one-redis", []string{"FAILOVER_GUARD=" + redlock.DefaultTTL.String()}, 0},
+		{"#one-redis", nil, 0},
 		{"#a-failover-by-dns", recipeVariables(t, manual.DNSRecipe), outage.Survived(90 * time.Second)},
 		{"#sentinels", recipeVariables(t, manual.SentinelsRecipe), outage.OfSentinels(5 * time.Second)},
 		{"#sentinels", advisedVariables(defaultSentinels), defaultSentinels},
@@ -84,7 +85,10 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		c := settingsOf(t, setup.variables)
 		_, pause := addedBy(c, delayedRun)
 		withoutLocks := (setup.failover + pause).Truncate(time.Second)
-		want := []time.Duration{slices.Max(c.GuardLengths()), c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
+		want := []time.Duration{c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
+		if strings.Contains(strings.Join(setup.variables, " "), "_GUARD=") {
+			want = slices.Insert(want, 0, c.Node.FailoverGuard)
+		}
 
 		assert.Contains(t, rows[i][0], setup.link)
 		assert.Equal(t, want, timesIn(t, rows[i][1:]...), rows[i][0])
