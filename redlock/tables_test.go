@@ -86,7 +86,7 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		_, pause := addedBy(c, delayedRun)
 		withoutLocks := (setup.failover + pause).Truncate(time.Second)
 		want := []time.Duration{c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
-		if strings.Contains(strings.Join(setup.variables, " "), "_GUARD=") {
+		if c.Guard == config.ExplicitGuard {
 			want = slices.Insert(want, 0, c.Node.FailoverGuard)
 		}
 
