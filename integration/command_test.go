@@ -38,8 +38,14 @@ var command = sync.OnceValues(func() (path string, err error) {
 	return path, build.Run()
 })
 
-// redlockCommand returns the command on the nodes.
+// redlockCommand returns the command on the nodes. It has a guard only if an argument sets one.
 func redlockCommand(t *testing.T, c *nodes.Cluster, args ...string) *exec.Cmd {
+	t.Helper()
+	return guardedCommand(t, c, append([]string{"--no-guard"}, args...)...)
+}
+
+// guardedCommand is like redlockCommand, but leaves the default guard on.
+func guardedCommand(t *testing.T, c *nodes.Cluster, args ...string) *exec.Cmd {
 	t.Helper()
 	path, err := command()
 	require.NoError(t, err)
@@ -49,10 +55,14 @@ func redlockCommand(t *testing.T, c *nodes.Cluster, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// runCommand runs the command to its end.
+// runCommand runs a redlockCommand to its end.
 func runCommand(t *testing.T, c *nodes.Cluster, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
-	cmd := redlockCommand(t, c, args...)
+	return runToEnd(t, redlockCommand(t, c, args...))
+}
+
+func runToEnd(t *testing.T, cmd *exec.Cmd) (status int, stdout, stderr string) {
+	t.Helper()
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	_ = cmd.Run() // the state says more

@@ -38,7 +38,7 @@ func TestTheImageOfTheCommandVerifiesCertificatesWithoutRoot(t *testing.T) {
 	// The image has no other program, so redlock is also the job.
 	run := func(url string) (string, error) {
 		return docker("run", "--rm", "--read-only", "--network=host", image,
-			"run", "--nodes", url, "--node-timeout=5s", "--try", "job", "--", "redlock", "--help")
+			"run", "--nodes", url, "--no-guard", "--node-timeout=5s", "--try", "job", "--", "redlock", "--help")
 	}
 	out, err := run(trusted)
 	require.NoError(t, err, out)

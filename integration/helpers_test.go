@@ -17,7 +17,14 @@ import (
 // fault is over, on a busy machine.
 const eventually = 20 * time.Second
 
+// newLocker returns a Locker that has a guard only if an option sets one, so new nodes grant at once.
 func newLocker(t *testing.T, c *nodes.Cluster, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	return newGuardedLocker(t, c, append([]redlock.Option{redlock.WithoutGuard()}, opts...)...)
+}
+
+// newGuardedLocker is like newLocker, but leaves the default guard on.
+func newGuardedLocker(t *testing.T, c *nodes.Cluster, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
 	if c.TLSConfig() != nil {
 		opts = append(opts, redlock.WithTLSConfig(c.TLSConfig()))

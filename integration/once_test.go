@@ -25,7 +25,7 @@ func onReplicas(t *testing.T, name string, window, wait time.Duration, replicas 
 	var runs atomic.Int32
 	var all sync.WaitGroup
 	for _, addrs := range replicas {
-		l, err := redlock.New(addrs, append(opts, redlock.WithNodeTimeout(5*time.Second))...)
+		l, err := redlock.New(addrs, append(opts, redlock.WithoutGuard(), redlock.WithNodeTimeout(5*time.Second))...)
 		require.NoError(t, err)
 		all.Go(func() {
 			defer l.Close()

@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 
 func playPausedClient(addrs []string) error {
 	ctx := context.Background()
-	l, err := redlock.New(addrs)
+	l, err := redlock.New(addrs, redlock.WithoutGuard())
 	if err != nil {
 		return err
 	}

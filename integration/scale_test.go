@@ -23,7 +23,7 @@ import (
 func BenchmarkAwaitedLocks(b *testing.B) {
 	c := nodes.Start(b, 5)
 	newLocker := func() *redlock.Locker {
-		l, err := redlock.New(c.URLs(), redlock.WithTTL(time.Hour), redlock.WithOutageTolerance(time.Hour))
+		l, err := redlock.New(c.URLs(), redlock.WithoutGuard(), redlock.WithTTL(time.Hour), redlock.WithOutageTolerance(time.Hour))
 		require.NoError(b, err)
 		b.Cleanup(func() { require.NoError(b, l.Close()) })
 		return l

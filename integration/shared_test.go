@@ -47,7 +47,7 @@ func TestAnACLWithoutTheListOfReadersRefusesThemForGoodAndLeavesNoKey(t *testing
 	server, err := servers.For(t).Server("user locker on >secret ~job ~redlock:queue:* ~redlock:called:* allchannels +@all")
 	require.NoError(t, err)
 	l, err := redlock.New([]string{"redis://locker:secret@" + server.Addr()}, redlock.WithTTL(time.Hour),
-		redlock.WithNodeTimeout(20*time.Second))
+		redlock.WithoutGuard(), redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, l.Close()) })
 

@@ -21,7 +21,7 @@ func TestOneOfFiveTriesInFiveZonesWins(t *testing.T) {
 	var networks []proxy.Fleet
 	for zone := range c.Len() {
 		network := reachingFirst(t, c, zone)
-		l, err := redlock.New(network.Addrs(), redlock.WithNodeTimeout(5*time.Second), redlock.WithTTL(time.Minute))
+		l, err := redlock.New(network.Addrs(), redlock.WithoutGuard(), redlock.WithNodeTimeout(5*time.Second), redlock.WithTTL(time.Minute))
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		lockers = append(lockers, l)
