@@ -247,6 +247,7 @@ func (s *sentinelCall) noteVotes(r *Roster) {
 			return other.Err == nil && topology.SameMaster(e.Endpoint, nomination, other.Endpoint, s.said[other.Endpoint].Master)
 		}
 		if e.Err == nil {
+			e.Epoch = nomination.Epoch
 			e.Vote, e.Names = r.Entries[slices.IndexFunc(r.Entries, agrees)].Endpoint, topology.Addresses(e.Endpoint, nomination.Endpoint)[:1]
 		}
 	}

@@ -80,6 +80,7 @@ type Entry struct {
 	// witness, or may not be asked.
 	Vote  string
 	Names []string // Names has the endpoints of those masters.
+	Epoch uint64   // Epoch is the config epoch in which a Sentinel names its master.
 	// Outlook is nil unless the server is a Sentinel that names the leading master.
 	Outlook *Outlook
 }
