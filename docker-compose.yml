@@ -2,7 +2,7 @@
 #
 #   make up                  docker compose up -d, or docker-compose up -d
 #   make stop NODES=node3    see a lock survive the loss of a node
-#   make down                remove them and their data
+#   make down                remove them
 #
 # Where no registry can be reached: make image && export REDIS_IMAGE=go-redlock-test/redis:local
 # The ports are published on the loopback interface only, as these nodes ask for no password.
@@ -10,17 +10,12 @@
 
 x-node: &node
   image: ${REDIS_IMAGE:-redis:7.2-alpine}
-  # Every write is synced, so that the examples need no guard.
   command:
     - redis-server
     - --port
     - "6379"
     - --protected-mode
     - "no"
-    - --appendonly
-    - "yes"
-    - --appendfsync
-    - always
     - --save
     - ""
     - --maxmemory-policy
@@ -40,27 +35,15 @@ services:
   node1:
     <<: *node
     ports: ["127.0.0.1:${REDLOCK_PORT_1:-6381}:6379"]
-    volumes: ["data1:/data"]
   node2:
     <<: *node
     ports: ["127.0.0.1:${REDLOCK_PORT_2:-6382}:6379"]
-    volumes: ["data2:/data"]
   node3:
     <<: *node
     ports: ["127.0.0.1:${REDLOCK_PORT_3:-6383}:6379"]
-    volumes: ["data3:/data"]
   node4:
     <<: *node
     ports: ["127.0.0.1:${REDLOCK_PORT_4:-6384}:6379"]
-    volumes: ["data4:/data"]
   node5:
     <<: *node
     ports: ["127.0.0.1:${REDLOCK_PORT_5:-6385}:6379"]
-    volumes: ["data5:/data"]
-
-volumes:
-  data1:
-  data2:
-  data3:
-  data4:
-  data5:

@@ -23,7 +23,7 @@ func TestTheManualLeadsAUserOfRedsyncToThreeServers(t *testing.T) {
 	u.run(`go mod edit -replace github.com/redquorum/go-redlock/adapters/redsync="$clone"/adapters/redsync`)
 	getRedsync := u.snippet(manual.GettingRedsync)
 	u.run(getRedsync + "go build -o old && git init --quiet && git add main.go")
-	u.repeat(u.snippet(manual.MoveLines), "the new list is ready")
+	f.awaitMove()
 
 	t.Log("the program changes to the adapter")
 	u.run(u.snippet(manual.ChangeOfImports))
@@ -45,7 +45,7 @@ func TestTheManualLeadsAUserOfRedsyncToThreeServers(t *testing.T) {
 	assert.Contains(t, string(out), "the old code got a lock that the new code held")
 
 	t.Log("it is deployed twice")
-	writeProgram(strings.Replace(moving, "redlock.WithPrevious(old),", "", 1))
+	writeProgram(strings.Replace(moving, ", redlock.WithPrevious(old)", "", 1))
 	u.run("go build -o moved")
 	for _, program := range []string{"./old", "./moving", "./moved", "./moving", "./old"} {
 		f.handOver("", program)

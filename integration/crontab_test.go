@@ -40,6 +40,7 @@ func TestDebiansCronAcceptsTheCrontabsOfTheManual(t *testing.T) {
 func TestTheCrontabOfAMoveExcludesTheOldJobAndThatOfTheSecondDeployment(t *testing.T) {
 	t.Parallel()
 	f, _, previous := newMovingFleet(t)
+	f.awaitMove()
 	f.order(previous, "CONFIG SET requirepass OLD")
 	previous.UsePassword("OLD")
 	f.write("redlock.password", "PASSWORD\n")

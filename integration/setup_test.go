@@ -206,7 +206,7 @@ func (r *recipe) buildProgram() {
 	parts := regexp.MustCompile("(?s)```go\n(.*?)\tlocker, err := .*?(\tif err != nil.*?)\t\tlog.Print.*?return nil(.*?)```").FindStringSubmatch(readme)
 	require.NotNil(r.t, parts, "the README has no program")
 	fromEnv := regexp.MustCompile(`\tlocker, err := redlock.NewFromEnv.*\n`).FindString(readme)
-	source := strings.Replace(parts[1], `"time"`, `"os"; "os/exec"`, 1) + fromEnv + parts[2] + `
+	source := strings.Replace(parts[1], `"log"`, `"log"; "os"; "os/exec"`, 1) + fromEnv + parts[2] + `
 		work := exec.CommandContext(ctx, "sh", "-c", "redlock inspect account:42 && exec cat")
 		work.Stdin, work.Stdout, work.Stderr = os.Stdin, os.Stdout, os.Stderr
 		return work.Run()` + parts[3]

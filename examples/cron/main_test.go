@@ -28,13 +28,12 @@ func TestTheJobRunsOnceOnFiveInstances(t *testing.T) {
 			require.NoError(t, cluster.Node(i).Restart())
 		}
 
-		const guard = 10 * time.Second // After the restarts, it delays the job by a little more than that.
-		ctx, cancel := context.WithTimeout(t.Context(), guard+10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // After the restarts, the guard delays the job by 12.5 s.
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its instance were behind
 		var instances sync.WaitGroup
 		for range 5 {
-			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial), redlock.WithRestartGuard(guard))
+			locker, err := redlock.New(cluster.Addrs(), redlock.WithDialer(cluster.Dial))
 			require.NoError(t, err)
 			defer locker.Close()
 			late = locker

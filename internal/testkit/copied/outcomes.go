@@ -34,7 +34,7 @@ type Piece struct {
 	// Unwatched says that the piece shows no context for the work, and so learns of a loss only at the release.
 	Unwatched bool
 
-	// NewLocker is set if the piece makes its own Locker. Other pieces get one for a master with a replica.
+	// NewLocker is set if the piece makes its own Locker. Other pieces get one with the default guard and TTL.
 	NewLocker func(addrs []string, opts ...redlock.Option) (*redlock.Locker, error)
 
 	Run func(ctx context.Context, locker *redlock.Locker, s *Scene) error
@@ -174,7 +174,7 @@ func (p *Piece) newLocker(nodes *redlocktest.Cluster) (*redlock.Locker, error) {
 	if p.NewLocker != nil {
 		return p.NewLocker(nodes.Addrs(), opts...)
 	}
-	return redlock.New(nodes.Addrs(), append(opts, redlock.WithFailoverGuard(30*time.Second), redlock.WithTTL(30*time.Second))...)
+	return redlock.New(nodes.Addrs(), opts...)
 }
 
 // play runs the piece after the guard's first pause.
