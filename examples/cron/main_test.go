@@ -42,6 +42,6 @@ func TestTheJobRunsOnceOnFiveInstances(t *testing.T) {
 		instances.Wait()
 		onOneInstance(t.Context(), late, "report", 10*time.Second)
 	})
-	require.Equal(t, 1, strings.Count(output.String(), "\n"), output.String())
-	require.Contains(t, output.String(), "writes the report")
+	require.Equal(t, 1, strings.Count(output.String(), "writes the report"), output.String())
+	require.NotContains(t, output.String(), "report: ", "an instance has logged an error")
 }
