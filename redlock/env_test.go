@@ -14,6 +14,7 @@ import (
 
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -54,7 +55,8 @@ func TestNewFromEnvNamesTheVariableThatItRefuses(t *testing.T) {
 		{"NODES=redis://:hunter2@a:port", nil, "REDLOCK_NODES: node 1"},
 		{"RESTART_GUARD=20", nil, "REDLOCK_RESTART_GUARD: missing unit"},
 		{"RESTART_GUARD=-1s", nil, "REDLOCK_RESTART_GUARD=-1s: not between"},
-		{"FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing without REDLOCK_FAILOVER_GUARD"},
+		{"NO_GUARD=perhaps", nil, "REDLOCK_NO_GUARD: want true or false"},
+		{"RESTART_GUARD=10s;FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing without REDLOCK_FAILOVER_GUARD"},
 		{"NODE_TIMEOUT=0", nil, "REDLOCK_NODE_TIMEOUT=0s: not between"},
 		{"TTL=1ms", nil, "REDLOCK_TTL: not between"},
 		{"TTL=10s REDLOCK_PASSWORD=hunter2", nil, "REDLOCK_TTL: want a duration"},
@@ -110,7 +112,9 @@ func TestOptionsOfNewFromEnvFillGapsAndPrevailForLocks(t *testing.T) {
 
 func TestWithoutATTLNewFromEnvHasThatOfTheCommand(t *testing.T) {
 	export(t, "NODES=a:1")
-	assert.Equal(t, 30*time.Second, node.SetOf(lockerFromEnv(t)).Lock.TTL)
+	assert.Equal(t, redlock.DefaultTTL, node.SetOf(lockerFromEnv(t)).Lock.TTL)
+	assert.Equal(t, 30*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithoutGuard())).Lock.TTL)
+	assert.Equal(t, 30*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithRestartGuard(0))).Lock.TTL)
 	assert.Equal(t, 2*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithRestartGuard(2*time.Second))).Lock.TTL)
 	export(t, "NODES=a:1", "FAILOVER_GUARD=1m", "PREVIOUS_NODES=b:1", "PREVIOUS_KEY_PREFIX=", "PREVIOUS_FAILOVER_GUARD=5s")
 	assert.Equal(t, 5*time.Second, node.SetOf(lockerFromEnv(t)).Lock.TTL)
@@ -130,8 +134,7 @@ func TestAMoveByVariablesKeepsTheKeyPrefixAndTheDialerOfOptions(t *testing.T) {
 func TestNewFromEnvWarnsEvenWithoutALogger(t *testing.T) {
 	export(t, "NODES=a:1", "KEY_PREFX=lock:", "OUTAGE_TOLERANCE=15", "RESTART_GUARD=10s", "TTL=30s")
 	var own, fallback strings.Builder
-	defer slog.SetDefault(slog.Default())
-	slog.SetDefault(slog.New(slog.NewTextHandler(&fallback, nil)))
+	harness.RedirectDefaultLog(t, slog.NewTextHandler(&fallback, nil))
 	lockerFromEnv(t)
 	lockerFromEnv(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&own, nil))))
 	for _, log := range []string{own.String(), fallback.String()} {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 	"time"
 
 	"github.com/redquorum/go-redlock/redlock"
@@ -13,14 +12,11 @@ import (
 )
 
 // A program that shares its settings with "redlock run". For three independent servers, start it with
-// these variables:
+// this variable:
 //
 //	export REDLOCK_NODES=redis1:6379,redis2:6379,redis3:6379
-//	export REDLOCK_RESTART_GUARD=10s REDLOCK_TTL=10s REDLOCK_WAIT_FOR_GUARD=true
-//
-// The last one makes calls wait out the pause of new servers. Leave it out if they must fail quickly.
 func ExampleNewFromEnv() {
-	locker, err := redlock.NewFromEnv(redlock.WithLogger(slog.Default()))
+	locker, err := redlock.NewFromEnv()
 	if err != nil {
 		log.Print(err) // It names the variable that is missing or wrong.
 		return
@@ -47,12 +43,12 @@ func ExampleWithPrevious() {
 	oldRedis := nodes.Addrs()[:1]
 	newServers := nodes.Addrs()[1:]
 
-	old, err := redlock.New(oldRedis) // Add any key prefix and guard that the running processes have.
+	old, err := redlock.New(oldRedis) // Add the options that the running processes have, such as a key prefix or WithoutGuard.
 	if err != nil {
 		panic(err)
 	}
 	defer old.Close()
-	locker, err := redlock.New(newServers, redlock.WithRestartGuard(10*time.Second), redlock.WithPrevious(old),
+	locker, err := redlock.New(newServers, redlock.WithPrevious(old),
 		redlock.WithNodeTimeout(5*time.Second)) // A test may run on a busy machine.
 	if err != nil {
 		panic(err)

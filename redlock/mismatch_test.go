@@ -39,7 +39,10 @@ func TestAHolderThatOutlastsTheGuardIsReportedOnce(t *testing.T) {
 		"a short window":              {long, long, 20 * time.Second, 0},
 		"a moving holder":             {short + byDNS + moving, short, 0, 0},
 		"a moving rival":              {long, short + moving + " PREVIOUS_FAILOVER_GUARD=90s", 0, 0},
-		"no guard":                    {long, "", 0, 0},
+		"no guard":                    {long, "FAILOVER_GUARD=0", 0, 0},
+		"a longer TTL by default":     {"TTL=30s", "", 0, 1},
+		"the same TTL by default":     {"TTL=30s", "TTL=30s", 0, 0},
+		"a long window by default":    {"", "", time.Hour, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

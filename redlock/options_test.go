@@ -144,7 +144,6 @@ func TestOptionsOfNewThatMakeNoSenseAreRefused(t *testing.T) {
 		{redlock.WithFailoverGuard(10), []string{"WithFailoverGuard(10ns)", "the unit may be missing"}},
 		{redlock.WithFailoverDelay(2*time.Second - 1), []string{"WithFailoverDelay(1.999999999s)", "between 2s and 1h"}},
 		{redlock.WithFailoverDelay(time.Hour + time.Second), []string{"WithFailoverDelay(1h0m1s)", "between 2s and 1h"}},
-		{redlock.WithFailoverDelay(time.Minute), []string{"WithFailoverDelay(1m0s)", "without WithFailoverGuard"}},
 		{redlock.WithRestartGuard(clock.Longest + 1), []string{"WithRestartGuard(", "8784h0m0s"}},
 		{redlock.WithKeyPrefix(strings.Repeat("p", 1024)), []string{"WithKeyPrefix(", "pppp", "1024"}},
 		{redlock.WithKeyPrefix("redlock:app:"), []string{`WithKeyPrefix("redlock:app:")`, "reserved"}},
@@ -164,7 +163,10 @@ func TestOptionsOfNewThatMakeNoSenseAreRefused(t *testing.T) {
 }
 
 func TestAllOptionsThatAreWrongAreNamedTogether(t *testing.T) {
-	_, err := redlock.New(threeNodes, redlock.WithNodeTimeout(-1), redlock.WithOwner("\n"))
+	_, err := redlock.New(threeNodes, redlock.WithRestartGuard(time.Minute), redlock.WithFailoverDelay(time.Minute))
+	refused(t, err, "WithFailoverDelay(1m0s)", "without WithFailoverGuard")
+
+	_, err = redlock.New(threeNodes, redlock.WithNodeTimeout(-1), redlock.WithOwner("\n"))
 	require.ErrorIs(t, err, redlock.ErrConfig)
 	for _, says := range []string{"WithNodeTimeout(-1ns)", "WithOwner("} {
 		require.ErrorContains(t, err, says)

@@ -35,7 +35,7 @@ func watchedLocks(t *testing.T, l *redlock.Locker, n int, opts ...redlock.LockOp
 func movable(t *testing.T, c *redlocktest.Cluster) (l *redlock.Locker, move func()) {
 	t.Helper()
 	var current atomic.Int32
-	l, err := redlock.New(c.Addrs()[:1], redlock.WithDialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+	l, err := redlock.New(c.Addrs()[:1], redlock.WithoutGuard(), redlock.WithDialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return c.Dial(ctx, network, c.Addrs()[current.Load()])
 	}))
 	require.NoError(t, err)

@@ -3,11 +3,10 @@
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
-//	locker, err := redlock.NewFromEnv(redlock.WithLogger(slog.Default())) // "redlock check" prints the variables.
+//	locker, err := redlock.NewFromEnv()
 //	...
 //	defer locker.Close()
-//	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second, // the minimum hold
-//		redlockgocron.WithLockOptions(redlock.WithLongWindow(true))) // It may be longer than the guard.
+//	jobLocker, err := redlockgocron.NewLocker(locker, 30*time.Second) // the minimum hold
 //	...
 //	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(jobLocker))
 //	...
@@ -34,8 +33,9 @@
 //     lock occupies a slot. An instance that comes later repeats the run.
 //   - shorter than the job's interval. Otherwise runs are skipped, and a warning is logged. Jobs
 //     can have Lockers of their own, with gocron.WithDistributedJobLocker.
-//   - no longer than the argument of [redlock.WithRestartGuard] or [redlock.WithFailoverGuard],
-//     unless a Locker has [redlock.WithLongWindow].
+//   - no longer than a guard that you have set, unless a Locker has [redlock.WithLongWindow]. The
+//     default guard allows any minimum hold. For an Elector, one above 10 s lengthens the guard's pause,
+//     and must be the same on all instances.
 //
 // An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
 // changes. See [NewElector].

@@ -19,7 +19,7 @@ func Example() {
 		panic(err)
 	}
 	defer nodes.Close()
-	locker, err := redlock.New(nodes.Addrs(), redlock.WithRestartGuard(10*time.Second))
+	locker, err := redlock.New(nodes.Addrs())
 	if err != nil {
 		panic(err)
 	}
@@ -62,7 +62,7 @@ func ExampleElector() {
 		panic(err)
 	}
 	defer nodes.Close()
-	locker, err := redlock.New(nodes.Addrs(), redlock.WithRestartGuard(10*time.Second))
+	locker, err := redlock.New(nodes.Addrs())
 	if err != nil {
 		panic(err)
 	}

@@ -33,7 +33,7 @@ func WithLogger(logger *slog.Logger) Option {
 // because this package sets them. Nor have WithWaitForGuard and WithLongWindow on an [Elector].
 //
 // A crash does not end the minimum hold. The keys of a [Locker] last for what is left of it, or for
-// the TTL plus one wait if that is longer, and [redlock.WithFailoverGuard] prolongs that. An Elector
+// the TTL plus one wait if that is longer, and the failover guard prolongs that. An Elector
 // raises a shorter TTL to the minimum hold.
 func WithLockOptions(opts ...redlock.LockOption) Option {
 	return func(s *settings) { s.lockOptions = append(s.lockOptions, opts...) }

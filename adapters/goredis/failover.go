@@ -19,8 +19,8 @@ import (
 
 // NewFailoverClient returns a failover client of go-redis that remembers its options. A Locker that
 // is made of it asks the Sentinels itself, as with a redis+sentinel:// URL, and believes a majority
-// of them. A plain failover client believes one Sentinel, which may be hung or out of date, so use
-// this one with [redlock.WithFailoverGuard].
+// of them. A plain failover client believes one Sentinel, which may be hung or out of date, so prefer
+// this one.
 //
 // The Locker takes these options: MasterName, SentinelAddrs, the logins of the master and the
 // Sentinels, the providers of credentials, DB, Dialer, DialTimeout, TLSConfig and ConnMaxLifetime.

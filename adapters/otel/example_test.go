@@ -29,7 +29,7 @@ func Example() {
 		panic(err)
 	}
 	defer observer.Close()
-	locker, err := redlock.New(nodes.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithObserver(observer), redlock.WithNodeTimeout(5*time.Second))
+	locker, err := redlock.New(nodes.Addrs(), redlock.WithObserver(observer), redlock.WithNodeTimeout(5*time.Second))
 	if err != nil {
 		panic(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -25,7 +24,7 @@ func Example() {
 	kind := func(name string) string { kind, _, _ := strings.Cut(name, ":"); return kind }
 	metrics := redlockprom.New("billing", redlockprom.WithNames(kind))
 	registry.MustRegister(metrics)
-	locker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithObserver(metrics))
+	locker, err := redlock.New(cluster.Addrs(), redlock.WithObserver(metrics))
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -21,9 +21,9 @@ independent ones, of which a majority must grant each lock. A node is one of the
    redis+sentinel://s1,s2,s3/mastername       a master behind Sentinels
    redis+cluster://a,b,c                      a Redis Cluster, by several of its servers
 
-A server can forget a lock in a restart or failover, and by default that lock can get a
-second holder. To prevent that, give every client --failover-guard on one Redis, Sentinels
-or a cluster, or --restart-guard on independent servers without replicas.
+A server can forget a lock in a restart, failover or eviction. A guard then pauses new locks
+there, so that no lock gets a second holder. It is on by default, and a single node also
+pauses at its first use. Clients of one name must agree on any TTL above 10s.
 
 "redlock check" says which accidents a setup survives. "redlock help COMMAND" describes a command.`
 

@@ -34,7 +34,7 @@ var sources = map[string]source{
 	"Address": ofNode, "Redigo": ofNode,
 	"Dial": ofEither, "TLS": ofEither, "Credentials": ofEither, "NextCredentials": ofEither, "Moved": ofEither, "MaxLifetime": ofEither,
 	"RestartGuard": ofGuard, "FailoverGuard": ofGuard, "FailoverDelay": ofGuard, "KeyPrefix": ofList,
-	"Timeout": ofLocker, "Clock": ofLocker, "AcceptEviction": ofLocker,
+	"Timeout": ofLocker, "Clock": ofLocker, "AcceptEviction": {list: true, locker: true},
 	"Logger": ofList, "Monitor": ofList, // A Locker then puts its own in their place.
 }
 

@@ -2,8 +2,6 @@ package leader_test
 
 import (
 	"context"
-	"io"
-	"log"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -263,11 +261,10 @@ func idle(ctx context.Context, _ *redlock.Lock) error {
 
 // It is not parallel, because it redirects the default logger.
 func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
-	defer log.SetOutput(log.Writer())
-	for lines, opts := range map[int][]redlock.Option{2: nil, 0: {redlock.WithLogger(slog.New(slog.DiscardHandler))}} {
+	for lines, opts := range map[int][]redlock.Option{2: {harness.WithDefaultLogger()}, 0: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			var logged strings.Builder
-			log.SetOutput(&logged)
+			harness.RedirectDefaultLog(t, slog.NewTextHandler(&logged, nil))
 			c := harness.NewCluster(t, 1)
 			l := harness.NewLocker(t, c, opts...)
 			c.Node(0).SetError(noAuth)
@@ -276,6 +273,7 @@ func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
 			err := leader.Run(ctx, l, harness.Job, idle)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "NOAUTH")
+			synctest.Wait()
 			assert.Equal(t, lines, strings.Count(logged.String(), "not leading"))
 		})
 	}
@@ -283,29 +281,26 @@ func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
 
 // It is not parallel, because it redirects the default logger.
 func TestACandidateWithoutALoggerReportsThatItReachesNoNode(t *testing.T) {
-	defer log.SetOutput(log.Writer())
 	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
-		log.SetOutput(&logged)
+		harness.RedirectDefaultLog(t, slog.NewTextHandler(&logged, nil))
 		c := harness.NewCluster(t, 1)
 		c.Node(0).Stop()
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()
-		require.NoError(t, leader.Run(ctx, harness.ColdLocker(t, c), harness.Job, idle))
+		require.NoError(t, leader.Run(ctx, harness.ColdLocker(t, c, harness.WithDefaultLogger()), harness.Job, idle))
+		synctest.Wait()
 		assert.Equal(t, 2, strings.Count(logged.String(), "not leading"))
 	})
 }
 
 // It is not parallel, because it redirects the default logger.
 func TestALogThatBlocksDelaysNeitherAnElectionNorShutdown(t *testing.T) {
-	defer log.SetOutput(log.Writer())
 	synctest.Test(t, func(t *testing.T) {
-		unread, output := io.Pipe()
-		defer unread.Close()
-		log.SetOutput(output)
+		harness.BlockDefaultLog(t)
 		c := harness.NewCluster(t, 1)
 		c.Node(0).Stop()
-		l := harness.ColdLocker(t, c)
+		l := harness.ColdLocker(t, c, harness.WithDefaultLogger())
 		go func() { _ = leader.Run(t.Context(), l, harness.Job, idle) }()
 		time.Sleep(10 * time.Second)
 		require.NoError(t, c.Node(0).Restart())

@@ -18,7 +18,7 @@ type Getter interface {
 // Through returns a Pool whose mutexes send their scripts through p, with [Conn.Eval], instead of
 // opening connections of their own.
 //
-//   - Waiters poll, and the restart guard and the failover guard are refused.
+//   - Waiters poll. No guard can work, so pass redlock.WithoutGuard, at the risk of two holders.
 //   - Two pools that lead to one server get two votes, as in redsync.
 //   - Get receives a context that ends after 15 seconds, and not that of the mutex's caller. So
 //     hooks do not see the caller's values, and keys must not depend on them.
