@@ -116,7 +116,8 @@ func TestAFullShardIsLoggedOnceWhileTheOthersGrantLocks(t *testing.T) {
 	t.Parallel()
 	c := start(t, 0)
 	var log bytes.Buffer
-	l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	l, err := redlock.New(c.Addrs()[:1], redlock.WithoutGuard(), redlock.WithNodeTimeout(10*time.Second),
+		redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	require.NoError(t, err)
 	defer l.Close()
 	do(t, c.Shards[0].Master, "CONFIG", "SET", "maxmemory", 1)

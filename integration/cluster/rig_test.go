@@ -66,9 +66,10 @@ func nameIn(slot int, stem string) string {
 	}
 }
 
+// open returns a Locker without a guard.
 func open(t *testing.T, timeout time.Duration, addrs ...string) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New(addrs, redlock.WithNodeTimeout(timeout), redlock.WithTTL(5*time.Minute),
+	l, err := redlock.New(addrs, redlock.WithoutGuard(), redlock.WithNodeTimeout(timeout), redlock.WithTTL(5*time.Minute),
 		redlock.WithKeyPrefix(""), redlock.WithFencing(true))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, l.Close()) })

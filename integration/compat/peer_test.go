@@ -67,6 +67,9 @@ func buildPeer(t *testing.T, dir string, v version) (program string) {
 	if v.moves {
 		args = append(args, filepath.Join(testdata, "moving.go"))
 	}
+	if v.guarded {
+		args = append(args, filepath.Join(testdata, "unguarded.go"))
+	}
 	run(t, dir, "go", args...)
 	return program
 }

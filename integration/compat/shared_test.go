@@ -22,7 +22,7 @@ var shared = redlock.WithShared(true)
 // servers, and so it offers permits at the node where a peer queues after [rollout.connect].
 func (r rollout) locker(t *testing.T) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New(r.addrs, redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
+	l, err := redlock.New(r.addrs, redlock.WithoutGuard(), redlock.WithTTL(time.Hour), redlock.WithRetryDelay(time.Hour, time.Hour),
 		redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, l.Close()) })

@@ -18,7 +18,7 @@ import (
 // requireExclusion locks through the pool of an address, and sees that a Locker there is kept out.
 func requireExclusion(t *testing.T, address string, opts ...redlock.Option) {
 	t.Helper()
-	opts = append(opts, redlock.WithNodeTimeout(10*time.Second))
+	opts = append(opts, redlock.WithoutGuard(), redlock.WithNodeTimeout(10*time.Second))
 	rs := ours.NewWithOptions([]ourredis.Pool{ours.NewAddressPool(address)}, opts...)
 	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
 	rival, err := redlock.New([]string{address}, opts...)

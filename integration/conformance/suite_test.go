@@ -13,12 +13,17 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/info"
 )
 
 const (
@@ -30,6 +35,10 @@ const (
 var differences = map[string]string{
 	"TestSetNXOnExtendAcquiresLockWhenKeyIsExpired": "Extend never revives a lock that has ended",
 }
+
+// unguarded are the tests of redsync's that need the default guard turned off. They lock for an hour,
+// and a server grants that only once it has run for 75 minutes.
+var unguarded = []string{"TestMutexLockUnlockSplit", "TestValid"}
 
 var changes = strings.NewReplacer(
 	"== mutex.value", "== mutex.Value()", // ours keeps it where no printer shows it
@@ -75,10 +84,13 @@ func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
 	require.NoError(t, os.WriteFile(overlayFile, table, 0o600))
 
 	seen, log := map[string]string{}, strings.Builder{}
-	play := func(tests []string) {
+	play := func(tests []string, env ...string) {
+		if len(tests) == 0 {
+			return
+		}
 		cmd := exec.CommandContext(t.Context(), "go", "test", "-json", "-count=1", "-timeout=5m", "-parallel=10", "-overlay", overlayFile,
 			"-run", "^("+strings.Join(tests, "|")+")$", ourPackage)
-		cmd.Env = append(os.Environ(), "CONFORMANCE_NODES="+strings.Join(cluster.Addrs(), ","))
+		cmd.Env = slices.Concat(os.Environ(), env, []string{"CONFORMANCE_NODES=" + strings.Join(cluster.Addrs(), ",")})
 		out, _ := cmd.CombinedOutput() // it says by exit status what the events say, too
 		for scanner := bufio.NewScanner(bytes.NewReader(out)); scanner.Scan(); {
 			var event struct{ Action, Test, Output string }
@@ -97,6 +109,7 @@ func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
 		}
 		return "pass"
 	}
+	keepsGuard := func(test string) bool { return !slices.Contains(unguarded, test) }
 	// Three times at the most: some of these tests expect that every node answers at once, which a busy machine does not do.
 	left := slices.Sorted(maps.Keys(wanted))
 	for try := 0; try < 3 && len(left) > 0; try++ {
@@ -104,7 +117,9 @@ func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
 			_, err := n.Do("FLUSHALL")
 			require.NoError(t, err)
 		}
-		play(left)
+		play(slices.DeleteFunc(slices.Clone(left), keepsGuard), "REDLOCK_NO_GUARD=true")
+		awaitFirstPause(t, cluster)
+		play(slices.DeleteFunc(slices.Clone(left), func(test string) bool { return !keepsGuard(test) }), "REDLOCK_NO_GUARD=false")
 		left = slices.DeleteFunc(left, func(test string) bool { return seen[test] == expected(test) })
 	}
 	for _, test := range slices.Sorted(maps.Keys(wanted)) {
@@ -114,8 +129,24 @@ func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
 		t.Errorf("not as expected: %v", left)
 	}
 	require.Subset(t, slices.Collect(maps.Keys(wanted)), slices.Collect(maps.Keys(differences)))
+	require.Subset(t, slices.Collect(maps.Keys(wanted)), unguarded)
 	if t.Failed() {
 		t.Log(log.String())
+	}
+}
+
+// awaitFirstPause waits until each node grants locks of up to 10 s under the default guard.
+func awaitFirstPause(t *testing.T, cluster *nodes.Cluster) {
+	t.Helper()
+	const pause = 14 // seconds: 12.5, and one more because a server counts whole ones
+	for _, n := range cluster.Nodes() {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			text, err := redis.String(n.Do("INFO", "server"))
+			require.NoError(c, err)
+			uptime, err := strconv.Atoi(info.Parse(text)["uptime_in_seconds"])
+			require.NoError(c, err)
+			require.GreaterOrEqual(c, uptime, pause)
+		}, time.Minute, 200*time.Millisecond)
 	}
 }
 

@@ -33,7 +33,7 @@ type client struct {
 	Prefix  string     // of the keys; clients with different ones do not exclude each other
 	Source  netip.Addr // If it is valid, the client connects to the nodes from this address.
 
-	RestartGuard, FailoverGuard time.Duration
+	RestartGuard, FailoverGuard time.Duration // Both are always set, so 0 is off and not the default.
 
 	Previous *client // If it is set, the client is moving from these nodes, guards and key prefix.
 }

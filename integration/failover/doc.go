@@ -7,7 +7,7 @@
 // A history has new servers, behind Sentinels or in a cluster, with a random number of replicas. It
 // takes twelve single steps at random moments, and never waits for the servers to settle: it freezes,
 // thaws, kills or starts one, cuts or heals the network, restarts clients, or gives an operator's
-// command. One team of clients has the manual's failover guard. The clients of another have different
+// command. One team of clients has the default guard. The clients of another have different
 // TTLs, guards and node timeouts.
 //
 // About one history in twenty finds the mutant sentinel-epoch-ignored, so a search needs some dozens.
@@ -24,6 +24,9 @@
 // cluster, costs the holder its lock. They also cover a name in front of the servers, and what operators
 // do to a cluster without the guard. Up to three follow each other, so some strike during a pause. The
 // TTL and the guard are 2 s, and 8 s on a cluster, so that a held lock outlasts an election there.
+//
+// Clients with no option meet one lossy failover behind Sentinels, and one in a cluster. Beside them,
+// a team without a guard must get two holders.
 //
 // The flag -unguarded shows that the accidents give two holders without the guard:
 //

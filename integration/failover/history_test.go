@@ -86,10 +86,14 @@ func playHistory(t *testing.T, setup accident.Setup, seed uint64) accident.Histo
 	return h
 }
 
-// readmeTeam calls Do again and again, under the manual's failover guard.
+// readmeTeam calls Do again and again, under the default guard.
 func readmeTeam() accident.Team {
 	return accident.Team{Name: "README", Open: func(site accident.Site, _ int) (*accident.Client, error) {
-		l, err := site.Locker(guardFor(10*time.Second), redlock.WithKeyPrefix(site.KeyPrefix+"lock:"))
+		opts := []redlock.Option{redlock.WithKeyPrefix(site.KeyPrefix + "lock:")}
+		if *unguarded {
+			opts = append(opts, redlock.WithoutGuard())
+		}
+		l, err := site.Locker(opts...)
 		if err != nil {
 			return nil, err
 		}

@@ -23,7 +23,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
-// These are the manual's guard, and a key prefix whose slot is in the first shard.
+// These are an explicit guard of one default TTL, and a key prefix whose slot is in the first shard.
 const manualGuard, firstShard = 10 * time.Second, "{b}:"
 
 // A replicated is a node that fails over by itself.

@@ -37,7 +37,12 @@ type team struct {
 // teamsFor returns new teams, since some count their clients.
 func teamsFor(setup accident.Setup) []team {
 	if setup == accident.Cluster {
-		return []team{{"TryAcquire", accident.Redlock()}, {"Do", withDo()}, {"Do, the address of one member", accident.OneAddress(withDo())}}
+		off := redlock.WithoutGuard()
+		return []team{
+			{"TryAcquire", accident.Redlock(off)},
+			{"Do", withDo(off)},
+			{"Do, the address of one member", accident.OneAddress(withDo(off))},
+		}
 	}
 	guard := guardFor(ttlFor(setup))
 	if setup == accident.GuardedCluster {

@@ -13,10 +13,12 @@ func init() {
 	if addrs == "" {
 		return
 	}
-	previous, err := redlock.New([]string{addrs})
-	if err != nil {
-		log.Fatal(err)
+	previous = func() []redlock.Option {
+		locker, err := redlock.New([]string{addrs}, unguarded...)
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer locker.Close()
+		return []redlock.Option{redlock.WithPrevious(locker), redlock.WithOwner(os.Getenv("MOVER"))}
 	}
-	defer previous.Close()
-	options = append(options, redlock.WithPrevious(previous), redlock.WithOwner(os.Getenv("MOVER")))
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"log"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,15 +26,18 @@ type reply struct {
 	Error string
 }
 
-// What not every version can do is added by sharing.go, jobs.go and moving.go, which are built only with those that can.
+// What not every version can do is added by the other files, which are built only with those that can.
 var (
-	options []redlock.Option
-	verbs   = map[string]func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error){}
-	pauseOf = func(error) time.Duration { return 0 }
-	doOnce  func(ctx context.Context, locker *redlock.Locker, name string) (ran bool, err error)
+	options   []redlock.Option
+	unguarded []redlock.Option // turn the default guard off
+	previous  = func() []redlock.Option { return nil }
+	verbs     = map[string]func(ctx context.Context, locker *redlock.Locker, name string) (*redlock.Lock, error){}
+	pauseOf   = func(error) time.Duration { return 0 }
+	doOnce    func(ctx context.Context, locker *redlock.Locker, name string) (ran bool, err error)
 )
 
 func main() {
+	options = slices.Concat(options, unguarded, previous())
 	// No key expires and no waiter polls while a test waits, so only a wake-up ends a wait.
 	locker, err := redlock.New(os.Args[1:], append(options, redlock.WithTTL(time.Hour),
 		redlock.WithRetryDelay(time.Hour, time.Hour), redlock.WithNodeTimeout(20*time.Second))...)

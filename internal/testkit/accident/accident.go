@@ -70,6 +70,20 @@ func StaleName() Accident {
 	}, settled}
 }
 
+// StrandedHolder returns an accident in which the new master lacks the lock, and the holder cannot
+// learn that. Only a pause then prevents two holders. It needs the setup [Network] or [GuardedCluster].
+func StrandedHolder() Accident {
+	return Accident{"master crashes, replica lags, holder is cut off", (*Rig).lag, func(r *Rig) {
+		if r.setup == GuardedCluster {
+			r.strandHolder()
+			crashShard(r)
+			return
+		}
+		r.network.Cut(r.side(holderView), parties(r.master, r.replica))
+		crash(r)
+	}, settled}
+}
+
 // staleNameOfAWritableReplica keeps the guard's assumption, because the old master is demoted
 // before the new one is promoted. It cannot replicate, so nothing overwrites the holder's key, and
 // only its role shows that a renewal there is worthless.

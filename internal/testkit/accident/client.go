@@ -69,7 +69,8 @@ func OneAddress(open Library) Library {
 	}
 }
 
-// Redlock returns this library, with fencing and the given options.
+// Redlock returns this library, with fencing and the given options. It has the default guard unless
+// an option says otherwise.
 func Redlock(opts ...redlock.Option) Library {
 	return func(site Site, ttl time.Duration) (*Client, error) {
 		base := []redlock.Option{redlock.WithTTL(ttl), redlock.WithAutoRenew(true), redlock.WithFencing(true)}
