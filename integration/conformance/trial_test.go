@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	mathrand "math/rand/v2"
 	"net"
 	"testing"
@@ -23,6 +24,7 @@ import (
 	ourredis "github.com/redquorum/go-redlock/adapters/redsync/redis"
 	ourgoredis "github.com/redquorum/go-redlock/adapters/redsync/redis/goredis/v9"
 	ourredigo "github.com/redquorum/go-redlock/adapters/redsync/redis/redigo"
+	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -166,9 +168,25 @@ func (s trial) connect(t *testing.T, c *redlocktest.Cluster) (original, adapter 
 		}
 		theirPools, ourPools = append(theirPools, theirgoredis.NewPool(used)), append(ourPools, ourgoredis.NewPool(used))
 	}
-	rs := ours.New(ourPools...)
+	rs := ours.NewWithOptions(ourPools, s.adapterOptions()...)
 	t.Cleanup(func() { _ = rs.Close() })
 	return theirLibrary(theirs.New(theirPools...)), ourLibrary(rs)
+}
+
+// adapterOptions leave the default guard on wherever the two libraries can be compared under it.
+func (s trial) adapterOptions() []redlock.Option {
+	opts := []redlock.Option{redlock.WithLogger(slog.New(slog.DiscardHandler))}
+	switch {
+	case s.Client == "wrapped": // No guard works through a pool's own connections.
+		return append(opts, redlock.WithoutGuard())
+	case s.Nodes == 1 && s.Trip > 500*ms: // The failover guard takes several of these round trips to verify the master.
+		return append(opts, redlock.WithoutGuard())
+	case s.Nodes == 1 && s.Call == "Unlock" && s.Age > s.expiry(): // Under that guard, the key outlasts its expiry.
+		return append(opts, redlock.WithoutGuard())
+	case s.Nodes == 1: // That guard would shorten the timeout to 500 ms.
+		return append(opts, redlock.WithNodeTimeout(clientTimeout))
+	}
+	return opts
 }
 
 // play returns the outcome on redsync or on the adapter.
