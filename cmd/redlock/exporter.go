@@ -26,7 +26,8 @@ in redlock list. /healthz answers for as long as the exporter runs.
 
 It changes no lock of yours. Every 15 seconds it acquires and releases a lock with a
 random name on each node, as redlock check does. With a guard, it also asks each node
-every 2 seconds whether the guard pauses new locks.
+every 2 seconds whether the guard pauses new locks. It begins no pause of the default
+guard, but shows the finding "prepare" if one is due.
 
 It never shows a token. But it does show the names of locks and the labels of their
 holders to everybody who can reach the address. It is a loopback address unless --listen

@@ -50,10 +50,10 @@ func (c *crew) unlessLeavingUnguarded(fix string) string {
 // fixRefusedGuard returns the advice for a server on which a guard cannot work. On the previous list,
 // the likeliest cause is a guard that was meant for the new list.
 func (c *crew) fixRefusedGuard(fix string) string {
-	if c.leaving {
+	if c.leaving && !c.byDefault {
 		return inheritedGuard + fix
 	}
-	return fix
+	return c.orWayOut(fix)
 }
 
 // previousRejects reports whether there is a previous list with a guard that is too short for a TTL.

@@ -17,10 +17,12 @@ type crew struct {
 	survey.Roster
 	node          string
 	guarded       bool
-	heedsEviction bool          // A guard pauses the node after an eviction, unless it is leaving.
+	heedsEviction bool          // A guard pauses the node after an eviction, unless it is explicit and the node is leaving.
 	hasPeers      bool          // its list has other nodes
 	leaving       bool          // Its list is the previous one of a move.
-	longestTTL    time.Duration // that the guards allow; 0 without a guard
+	longestTTL    time.Duration // that the guards allow, or that clients with the default guard have; 0 without a guard
+	byDefault     bool          // Its list has the default guard.
+	wayOut        string        // This says how to turn that guard off.
 	ttlRemarks    string        // These end a fix that raises the TTL.
 	members       []Member      // one for each entry
 }
@@ -173,7 +175,7 @@ func (c *crew) hasSuccessor() bool {
 }
 
 // coversEviction reports whether a guard keeps an evicted lock from getting a second holder.
-func (c *crew) coversEviction() bool { return c.heedsEviction && !c.leaving }
+func (c *crew) coversEviction() bool { return c.heedsEviction && (c.byDefault || !c.leaving) }
 
 // evictingReplicas describes the replicas that could evict locks after their promotion.
 func (c *crew) evictingReplicas() (sentences []string) {

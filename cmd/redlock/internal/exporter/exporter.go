@@ -30,13 +30,14 @@ const (
 )
 
 // Serve answers on l until ctx ends. It shows the locks that match the pattern, listed every so often, and all nodes.
-// Once it has accepted its arguments, it prints its URL to out.
+// Once it has accepted its arguments, it prints its URL to out. It begins no pause of the default guard.
 func Serve(ctx context.Context, l net.Listener, locker *redlock.Locker, pattern string, every time.Duration, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	defer stop()
 
+	node.SetOf(locker).TakesNoLocks.Store(true)
 	cluster := admin.Of(locker)
 	notices, err := cluster.Watch(ctx, pattern, admin.WithInterval(every))
 	if err == nil {

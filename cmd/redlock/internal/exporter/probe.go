@@ -5,9 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -32,10 +34,11 @@ type prober struct {
 	set       *node.Set
 	name      string          // begins the names of the locks that it asks for, and is their token
 	pauseEnds []time.Duration // for each node, the end of the last pause that was reported, by set.Clock
+	due       lease.Set       // the nodes on which the last probe has found a pause of the default guard due
 }
 
 func newProber(l *redlock.Locker) *prober {
-	set := node.SetOf(l)
+	set := node.SetOf(l).Onlooker()
 	return &prober{set: set, name: "redlock-probe-" + rand.Text(), pauseEnds: make([]time.Duration, len(set.Nodes))}
 }
 
@@ -46,7 +49,7 @@ func (p *prober) awaitPause(ctx context.Context, limit time.Duration) {
 	for {
 		select {
 		case <-time.After(probeEvery):
-			if p.probe(ctx) {
+			if probed, foreseen := p.probe(ctx), p.foresee(ctx); probed || foreseen {
 				return
 			}
 		case <-ctx.Done():
@@ -55,7 +58,7 @@ func (p *prober) awaitPause(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// probe sends one call to each guarded server that can get locks. It reports each pause only once,
+// probe sends one call to each server that can get locks and has an explicit guard. It reports each pause only once,
 // so that a long pause does not cause a check after every probe.
 func (p *prober) probe(ctx context.Context) (newPause bool) {
 	type pause struct {
@@ -65,6 +68,9 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 
 	var calls []pool.Call
 	for i := range p.set.Nodes {
+		if !p.guarded(i) {
+			continue
+		}
 		for _, key := range p.keys(i) {
 			// Nobody holds this lock, so the script sets no key and nothing needs to be released.
 			// The effect makes both guards treat the call as a new acquisition all the same.
@@ -91,9 +97,7 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 	for range calls {
 		select {
 		case r := <-replies:
-			if r.end > p.pauseEnds[r.node]+pauseJitter {
-				p.pauseEnds[r.node], newPause = r.end, true
-			}
+			newPause = p.note(r.node, r.end) || newPause
 		case <-ctx.Done():
 			return newPause
 		}
@@ -101,12 +105,60 @@ func (p *prober) probe(ctx context.Context) (newPause bool) {
 	return newPause
 }
 
-// keys returns one key for each server of node i that can get locks, or none if the node has no guard.
-func (p *prober) keys(i int) (keys []string) {
-	if !p.guarded(i) {
-		return nil
+// foresee is probe for the default guard, whose pause a call would begin. It also reports if such a pause
+// has become due, or is due no more.
+func (p *prober) foresee(ctx context.Context) (changed bool) {
+	type outlook struct {
+		node int
+		end  time.Duration // 0 if the server has shown no pause
+		due  bool
 	}
 
+	var outlooks []*outlook
+	var readers sync.WaitGroup
+	for list := range p.set.Lists.All {
+		part := p.set.Part(list)
+		if !part.Forecasts() {
+			continue
+		}
+		for i := range list.All {
+			for _, key := range p.keys(i) {
+				o := &outlook{node: i}
+				outlooks = append(outlooks, o)
+				readers.Go(func() {
+					f := part.Forecast(ctx, p.set.Nodes[i].Server(key))
+					o.due = f.Due
+					if left := pauseIn(f.Refusal); left > 0 {
+						o.end = p.set.Clock.Elapsed() + left
+					}
+				})
+			}
+		}
+	}
+	readers.Wait()
+
+	wasDue := p.due
+	p.due = 0
+	for _, o := range outlooks {
+		changed = p.note(o.node, o.end) || changed
+		if o.due {
+			p.due |= 1 << o.node
+		}
+	}
+	return changed || p.due != wasDue
+}
+
+// note reports whether a pause of node i that ends at some time is a new one.
+func (p *prober) note(i int, end time.Duration) bool {
+	if end <= p.pauseEnds[i]+pauseJitter {
+		return false
+	}
+	p.pauseEnds[i] = end
+	return true
+}
+
+// keys returns one key for each server of node i that can get locks.
+func (p *prober) keys(i int) (keys []string) {
 	n := p.set.Nodes[i]
 	servers := len(n.Servers())
 	if slots.HasTag(p.set.KeyAt(i, p.set.KeyPrefix)) {
@@ -125,11 +177,11 @@ func (p *prober) keys(i int) (keys []string) {
 	return keys
 }
 
-// guarded reports whether a list that has node i has a guard. If a move changes only the guards,
+// guarded reports whether a list that has node i has an explicit guard. If a move changes only the guards,
 // there is a single list, which obeys the previous guards too.
 func (p *prober) guarded(i int) bool {
 	hasGuard := func(c *config.Locker) bool {
-		return c != nil && (c.Node.RestartGuard > 0 || c.Node.FailoverGuard > 0)
+		return c != nil && c.Guard != config.DefaultGuard && (c.Node.RestartGuard > 0 || c.Node.FailoverGuard > 0)
 	}
 	lists := p.set.Lists
 	return lists.Current.Has(i) && hasGuard(p.set.Locker) ||
