@@ -52,6 +52,7 @@ func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
 	// The changelog has these two steps for processes that had a TTL of 30 s by default.
 	for kind, open := range map[string]func(release, *testing.T, []string, ...string) client{
 		"NewFromEnv": func(r release, t *testing.T, addrs []string, env ...string) client {
+			t.Helper()
 			return r.fromEnv(t, addrs, env...)
 		},
 		"run": release.run,
