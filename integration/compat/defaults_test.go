@@ -26,6 +26,7 @@ const longestWait = 2 * time.Minute
 
 // The subtests mostly wait for pauses, and t.Parallel would run only a few of them at once.
 func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
+	t.Parallel()
 	servers.For(t) // It skips the test if there are no servers.
 	old, current := buildRelease(t, checkout(t, lastUnguarded)), buildRelease(t, repository)
 	var subtests sync.WaitGroup
@@ -68,9 +69,12 @@ func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
 				})
 			}
 		}
-		// The control has the shorter of the two pauses, so the overlap outlasts a slow restart.
+		// This control has the shorter of the two pauses, so the overlap outlasts a slow restart.
 		start("3 nodes/"+kind+" without a step", func(t *testing.T) {
 			assert.True(t, overlaps(t, 3), "the steps are needless, or the other subtests prove nothing")
+		})
+		start("1 nodes/"+kind+" without the guard", func(t *testing.T) {
+			assert.True(t, overlaps(t, 1, "REDLOCK_TTL=30s", "REDLOCK_NO_GUARD=true"), "the other subtests prove nothing")
 		})
 	}
 }
