@@ -89,7 +89,7 @@ func playSlowName(seed uint64, share float64) *record {
 			return pair.Dial(ctx, client)
 		}
 		delay := time.Duration(float64(h.lag) * share * pick(r, []float64{1, 1, 1.5}))
-		l, err := redlock.New(cluster.Addrs(), redlock.WithFailoverGuard(h.guard), redlock.WithFailoverDelay(delay), redlock.WithTTL(h.guard),
+		l, err := newLocker(cluster.Addrs(), redlock.WithFailoverGuard(h.guard), redlock.WithFailoverDelay(delay), redlock.WithTTL(h.guard),
 			redlock.WithDialer(dial), harness.WithClock(harness.RatedClock{Clock: clock.System(), Rate: rate}))
 		if err != nil {
 			panic(err)

@@ -103,7 +103,7 @@ func (h *promotions) accident(r *rand.Rand) {
 
 // runProcess takes the lock a few times, with a Locker that knows nothing of the past.
 func (h *promotions) runProcess(ctx context.Context, r *rand.Rand, client int) {
-	l, err := redlock.New(h.addrs, redlock.WithTTL(promotionTTL), redlock.WithFailoverGuard(h.guard),
+	l, err := newLocker(h.addrs, redlock.WithTTL(promotionTTL), redlock.WithFailoverGuard(h.guard),
 		redlock.WithNodeTimeout(200*time.Millisecond), redlock.WithFencing(true), redlock.WithAutoRenew(true),
 		redlock.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) { return h.pairs[addr].Dial(ctx, client) }))
 	if err != nil {
@@ -142,7 +142,7 @@ func TestThePauseCoversClocksAtTheirLimit(t *testing.T) {
 				pair := cluster.NewPair(0)
 				cluster.SetSteady()
 				locker := func(client int, rate float64) *redlock.Locker {
-					l, err := redlock.New(cluster.Addrs(), harness.WithClock(harness.RatedClock{Clock: clock.System(), Rate: rate}),
+					l, err := newLocker(cluster.Addrs(), harness.WithClock(harness.RatedClock{Clock: clock.System(), Rate: rate}),
 						redlock.WithFailoverGuard(guard), redlock.WithTTL(guard), redlock.WithMinHold(guard), redlock.WithFencing(true),
 						redlock.WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return pair.Dial(ctx, client) }))
 					require.NoError(t, err)

@@ -72,7 +72,7 @@ func (s *site) join(client int, options ...redlock.Option) *redlock.Locker {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return s.pairs[slices.Index(addrs, addr)].Dial(ctx, client)
 	}
-	l, err := redlock.New(addrs, append([]redlock.Option{
+	l, err := newLocker(addrs, append([]redlock.Option{
 		s.guard.option, redlock.WithDialer(dial), redlock.WithNodeTimeout(200 * time.Millisecond),
 		redlock.WithTTL(siteGuard), redlock.WithFencing(!s.unfenced), redlock.WithAutoRenew(true),
 	}, options...)...)

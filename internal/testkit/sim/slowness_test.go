@@ -158,7 +158,7 @@ func (h *slowness) slowDown(r *rand.Rand, scale int) {
 
 func (h *slowness) newLocker(opts ...redlock.Option) *redlock.Locker {
 	credentials := func(ctx context.Context) (user, password string, err error) { return "", "", h.credentials.wait(ctx) }
-	l, err := redlock.New(h.addrs, append(opts, redlock.WithFailoverGuard(slowTTL), redlock.WithAutoRenew(true),
+	l, err := newLocker(h.addrs, append(opts, redlock.WithFailoverGuard(slowTTL), redlock.WithAutoRenew(true),
 		redlock.WithDialer(h.connect), redlock.WithCredentials(credentials))...)
 	if err != nil {
 		panic(err)

@@ -125,7 +125,7 @@ func (h *upgrade) open(client int) *redlock.Locker {
 		}
 		return h.cluster.Dialer(client)(ctx, network, addr)
 	}
-	l, err := redlock.New(h.cluster.Addrs(), redlock.WithDialer(dial), redlock.WithTTL(h.ttl), redlock.WithRestartGuard(h.ttl),
+	l, err := newLocker(h.cluster.Addrs(), redlock.WithDialer(dial), redlock.WithTTL(h.ttl), redlock.WithRestartGuard(h.ttl),
 		redlock.WithWaitForGuard(true), redlock.WithAutoRenew(true))
 	if err != nil {
 		panic(err)
