@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -41,11 +42,15 @@ func TestEvictionsThatAreAcceptedAreFoundOut(t *testing.T) {
 }
 
 func playEvictions(seed uint64, g guard, options ...redlock.Option) *record {
+	return newSite(seed, g, 1+2*int(seed%2)).playAccidents(options...)
+}
+
+// playAccidents lets processes with these options compete while things happen to the nodes.
+func (s *site) playAccidents(options ...redlock.Option) *record {
 	const clients = 3
-	s := newSite(seed, g, 1+2*int(seed%2))
 	for client := range clients {
 		s.clients.Go(func() {
-			for r := rand.New(rand.NewPCG(seed, uint64(1+client))); s.ctx.Err() == nil; {
+			for r := rand.New(rand.NewPCG(s.seed, uint64(1+client))); s.ctx.Err() == nil; {
 				s.runProcess(r, client, options)
 			}
 		})
@@ -53,12 +58,12 @@ func playEvictions(seed uint64, g guard, options ...redlock.Option) *record {
 
 	// Some accidents come during a pause, and some after it.
 	for range 4 {
-		time.Sleep(pick(s.random, []time.Duration{0, g.pause}) + between(s.random, addressLag, 6*time.Second))
+		time.Sleep(pick(s.random, []time.Duration{0, s.guard.pause}) + between(s.random, addressLag, 6*time.Second))
 		for node := range s.pairs {
 			s.accident(node, clients)
 		}
 	}
-	time.Sleep(g.pause + 2*time.Second)
+	time.Sleep(s.guard.pause + 2*time.Second)
 	return s.end()
 }
 
@@ -90,21 +95,19 @@ func (s *site) accident(node, clients int) {
 
 // runProcess tries for the lock a few times, with a Locker that knows nothing of the past.
 func (s *site) runProcess(r *rand.Rand, client int, options []redlock.Option) {
-	longest := siteGuard
-	if s.guard.name == failoverGuard { // A further failover may come during the pause.
-		longest -= secondFailover
-	}
-
 	l := s.join(client, options...)
 	defer func() { _ = l.Close() }()
 	for range 1 + r.IntN(6) {
-		role := []redlock.LockOption{redlock.WithTTL(pick(r, []time.Duration{2 * time.Second, longest})), redlock.WithMaxWait(between(r, 0, time.Second))}
+		role := []redlock.LockOption{redlock.WithTTL(pick(r, s.guard.ttls)), redlock.WithMaxWait(between(r, 0, time.Second))}
+		if s.guard.option == nil { // A holder that does not renew learns of no loss, so only the pause protects it.
+			role = append(role, redlock.WithAutoRenew(r.IntN(3) == 0), redlock.WithFencing(!s.unfenced))
+		}
 		if r.IntN(3) == 0 {
 			role = append(role, asReader...)
 		}
 		if k, err := l.Acquire(s.ctx, siteLock, role...); err == nil {
 			s.acquired(client, k)
-			endsWithin(s.ctx.Done(), between(r, time.Millisecond, 2*siteGuard))
+			endsWithin(s.ctx.Done(), between(r, time.Millisecond, 2*max(siteGuard, slices.Max(s.guard.ttls))))
 			s.log("client", "%d released: %v", client+1, k.Release(context.Background()))
 		}
 		endsWithin(s.ctx.Done(), between(r, 0, 4*time.Second))

@@ -13,11 +13,12 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// A guard is one of the two, with a length of [siteGuard].
+// A guard is one of the two. It is set to a length of [siteGuard], or else it is the default.
 type guard struct {
 	name   string
-	option redlock.Option
-	pause  time.Duration // A node grants nothing for so long after it may have lost keys.
+	option redlock.Option  // It is nil for the default guard.
+	pause  time.Duration   // A node grants nothing for so long after it may have lost keys.
+	ttls   []time.Duration // The clients of random histories choose among these.
 }
 
 const (
@@ -29,8 +30,11 @@ const (
 )
 
 var (
-	underRestartGuard  = guard{restartGuard, redlock.WithRestartGuard(siteGuard), siteGuard * 5 / 4}
-	underFailoverGuard = guard{failoverGuard, redlock.WithFailoverGuard(siteGuard), siteGuard + secondFailover}
+	underRestartGuard = guard{restartGuard, redlock.WithRestartGuard(siteGuard), siteGuard * 5 / 4, []time.Duration{2 * time.Second, siteGuard}}
+	// The TTLs leave the margin, because a further failover may come during the pause.
+	underFailoverGuard = guard{
+		failoverGuard, redlock.WithFailoverGuard(siteGuard), siteGuard + secondFailover, []time.Duration{2 * time.Second, siteGuard - secondFailover},
+	}
 )
 
 // A site is a history of one lock under a guard, on caches that have replicas.
@@ -66,16 +70,18 @@ func newSite(seed uint64, g guard, nodes int) *site {
 	return s
 }
 
-// join returns the Locker of a new process.
+// join returns the Locker of a new process. Under the default guard, the site gives it nothing but a dialer.
 func (s *site) join(client int, options ...redlock.Option) *redlock.Locker {
 	addrs := s.cluster.Addrs()
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return s.pairs[slices.Index(addrs, addr)].Dial(ctx, client)
 	}
-	l, err := newLocker(addrs, append([]redlock.Option{
-		s.guard.option, redlock.WithDialer(dial), redlock.WithNodeTimeout(200 * time.Millisecond),
-		redlock.WithTTL(siteGuard), redlock.WithFencing(!s.unfenced), redlock.WithAutoRenew(true),
-	}, options...)...)
+	settings := []redlock.Option{redlock.WithDialer(dial)}
+	if s.guard.option != nil {
+		settings = append(settings, s.guard.option, silent, redlock.WithNodeTimeout(200*time.Millisecond),
+			redlock.WithTTL(siteGuard), redlock.WithFencing(!s.unfenced), redlock.WithAutoRenew(true))
+	}
+	l, err := redlock.New(addrs, append(settings, options...)...)
 	if err != nil {
 		panic(err)
 	}
