@@ -217,10 +217,10 @@ func TestTheTerminalDoesNotStopRedlockWhileItsCommandRunsOn(t *testing.T) {
 
 func TestACommandThatWasSuspendedForTooLongIsKilledBeforeItsLockEnds(t *testing.T) {
 	t.Parallel()
-	const short = "--ttl 8s --grace 1s"
+	const short, long = "--ttl 8s --grace 1s", "--ttl 30s " // The outer lock must outlast the suspension.
 	for name, args := range map[string]string{
-		"plain": short, "nested": nested + short,
-		"nested in a shell, which stops first": `outer -- sh -c '"$@"; exit $?' sh env ` + asCommand + `=1 "$R" run ` + short,
+		"plain": short, "nested": long + nested + short,
+		"nested in a shell, which stops first": long + `outer -- sh -c '"$@"; exit $?' sh env ` + asCommand + `=1 "$R" run ` + short,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -244,7 +244,8 @@ func TestACommandThatWasSuspendedForTooLongIsKilledBeforeItsLockEnds(t *testing.
 func TestAJobThatStopsItsGroupForTooLongIsKilled(t *testing.T) {
 	t.Parallel()
 	cluster, file := redlocktest.Start(t, 1), filepath.Join(t.TempDir(), "id")
-	screen, p := onTerminal(t, cluster, jobControl("--ttl 8s", onceAttended+`echo $$ >`+file+`; kill -STOP 0`))
+	// Under the failover guard, the long node timeout of these tests would make the key linger.
+	screen, p := onTerminal(t, cluster, jobControl("--no-guard --ttl 8s", onceAttended+`echo $$ >`+file+`; kill -STOP 0`))
 	screen.await("stopped with 147", 1)
 	requireFree(t, cluster)
 	assert.False(t, isAlive(t, file), "fg would continue it at once")

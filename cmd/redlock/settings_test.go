@@ -40,10 +40,13 @@ func TestTheDefaultTTLFitsWithinTheGuards(t *testing.T) {
 		env, flags string
 		want       time.Duration
 	}{
-		{"", "", 30 * time.Second},
+		{"", "", 10 * time.Second},
+		{"", "--no-guard", 30 * time.Second},
+		{"REDLOCK_NO_GUARD=true", "", 30 * time.Second},
 		{"REDLOCK_FAILOVER_GUARD=1m", "", 30 * time.Second},
 		{"REDLOCK_FAILOVER_GUARD=10s REDLOCK_TTL=", "", 10 * time.Second},
-		{"REDLOCK_PREVIOUS_FAILOVER_GUARD=5s", "--restart-guard 20s", 5 * time.Second},
+		{"REDLOCK_PREVIOUS_NODES=a:1 REDLOCK_PREVIOUS_FAILOVER_GUARD=5s", "--restart-guard 20s", 5 * time.Second},
+		{"REDLOCK_PREVIOUS_NODES=a:1 REDLOCK_PREVIOUS_RESTART_GUARD=", "--restart-guard 20s", 10 * time.Second},
 		{"REDLOCK_TTL=20s", "--restart-guard 10s", 20 * time.Second}, // The library refuses that.
 		{"REDLOCK_TTL=20s", "--ttl 1m", time.Minute},
 	} {
@@ -91,7 +94,7 @@ func TestTheVariablesForWaitingServeOnlyRunsThatWait(t *testing.T) {
 		{"REDLOCK_OUTAGE_TOLERANCE=-1s REDLOCK_WAIT_FOR_GUARD=yes", "", 5 * time.Second, false},
 	} {
 		var c config.Locker
-		for _, o := range runnerOf(t, test.env, test.flags).lockOptions() {
+		for _, o := range runnerOf(t, test.env, "--restart-guard 30s "+test.flags).lockOptions() { // Under the default guard, waiting is the default.
 			c.Apply(o)
 		}
 		assert.Equal(t, test.tolerance, c.Lock.OutageTolerance, test)
