@@ -69,7 +69,11 @@ func (n *server) foreseenRejection() error {
 }
 
 func (n *server) prepareFinding() Finding {
-	length := refusal.RoundUp(n.Forecast.Length)
+	length, afterEviction := refusal.RoundUp(n.Forecast.Length), runPrepare
+	if !n.crew.leaving { // A cache that the locks are leaving must go on evicting.
+		afterEviction = refusal.EvictionRemedies + "; then " + runPrepare
+	}
+
 	switch {
 	case !n.Forecast.Due:
 		return Finding{}
@@ -78,7 +82,7 @@ func (n *server) prepareFinding() Finding {
 			Level: LevelError, Kind: FindingNoGrants, What: "pause",
 			Seen:      fmt.Sprintf("the server has evicted keys, so the next client begins a pause of %v", length),
 			Endangers: "availability: each further eviction starts the pause again",
-			Fix:       n.crew.orWayOut(refusal.EvictionRemedies + "; then " + runPrepare),
+			Fix:       n.crew.orWayOut(afterEviction),
 		}
 	}
 	return Finding{

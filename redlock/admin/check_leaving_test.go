@@ -96,24 +96,25 @@ func TestTheFlagsForAMoveLeaveThePreviousListAsItIs(t *testing.T) {
 		flags, runFlags string
 	}{
 		{
-			servers: serversWith(t, 3, ""),
+			servers: serversWith(t, 3, zeroGuard),
 			flags:   "--restart-guard 10s --previous-restart-guard 0s",
 		},
 		{
-			servers: serversWith(t, 1, "", clustered),
+			servers: serversWith(t, 1, zeroGuard, clustered),
 			flags:   "--failover-guard 30s --previous-failover-guard 0s", runFlags: "--ttl 10s",
 		},
 		{
-			servers:  serversWith(t, 1, "", defaultSentinels),
+			servers:  serversWith(t, 1, zeroGuard, defaultSentinels),
 			previous: config.Locker{Node: pool.Config{FailoverGuard: 30 * time.Second}},
 			flags:    "--failover-guard 90s",
 		},
 		{
-			servers:  serversWith(t, 3, "TTL=60s"),
+			servers:  serversWith(t, 3, zeroGuard+" TTL=60s"),
 			previous: config.Locker{Node: pool.Config{RestartGuard: 10 * time.Second}},
 			flags:    "--restart-guard 60s",
 		},
 	} {
+		test.previous.Guard = config.ExplicitGuard
 		test.servers[0].previous = &test.previous
 		v := judge(test.servers, nil)
 		assert.Equal(t, test.flags, v.AdviceFlags)

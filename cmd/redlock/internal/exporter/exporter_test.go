@@ -561,7 +561,7 @@ func TestThePageNamesTheKeyPrefixAndTheGuardsOfBothLists(t *testing.T) {
 			{"info", "Key prefix", `"lock:"`},
 			{"info", "Guard", "failover guard of 1m0s and failover delay of 20s"},
 			{"info", "Previous key prefix", "none"},
-			{"info", "Previous guard", "none"},
+			{"info", "Previous guard", "default failover guard"},
 		}, tables(t, json.RawMessage(strings.TrimPrefix(lines.Text(), "data: ")))["settings"])
 	})
 }

@@ -93,7 +93,7 @@ func TestAPauseThatBeginsBetweenTwoChecksIsShownWithinSeconds(t *testing.T) {
 						previous, err := redlock.New(addrs, append(opts, redlock.WithDialer(c.Dial))...)
 						require.NoError(t, err)
 						defer previous.Close()
-						opts = []redlock.Option{redlock.WithTTL(guard), redlock.WithPrevious(previous)}
+						opts = []redlock.Option{redlock.WithTTL(guard), redlock.WithoutGuard(), redlock.WithPrevious(previous)}
 					}
 					if setup == "previous list" {
 						addrs, opts = c.Addrs()[1:], append(opts, redlock.WithKeyPrefix("new:"))
@@ -134,10 +134,33 @@ func TestProbesCauseOneCheckForEachPauseAndSetNoKey(t *testing.T) {
 	})
 }
 
+func TestTheExporterShowsAPauseOfTheDefaultGuardButBeginsNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		x, n := serve(t, c, c.Addrs()), c.Node(0)
+		require.NoError(t, n.RestartEmpty())
+		time.Sleep(time.Minute + 3*time.Second)
+		require.Zero(t, x.pauseOf(t, n.Addr()))
+		_, _, begun := n.Get("redlock:guard:")
+		require.False(t, begun)
+
+		client, err := redlock.New(c.Addrs(), redlock.WithDialer(c.Dial))
+		require.NoError(t, err)
+		defer client.Close()
+		_, err = client.TryAcquire(t.Context(), "job")
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+
+		time.Sleep(noticed)
+		assert.GreaterOrEqual(t, x.pauseOf(t, n.Addr()), 18*time.Second-noticed)
+		time.Sleep(18 * time.Second)
+		assert.Zero(t, x.pauseOf(t, n.Addr()))
+	})
+}
+
 func TestANodeWithoutAGuardIsNotProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := harness.NewCluster(t, 1)
-		serve(t, c, c.Addrs())
+		serve(t, c, c.Addrs(), redlock.WithoutGuard())
 		time.Sleep(time.Second)
 		commands := c.Node(0).Commands()
 		time.Sleep(5 * admin.DefaultInterval)
