@@ -34,7 +34,7 @@ func TestAClientOfAClusterReachesEveryShard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer client.Close()
-			l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second))
+			l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second), redlock.WithoutGuard())
 			require.NoError(t, err)
 			defer l.Close()
 			for _, key := range []string{"a", "b", "c"} { // one on each shard
@@ -72,7 +72,7 @@ func TestNewClientGivesEachMemberItsAddressAndLogin(t *testing.T) {
 		return redis.NewClient(o)
 	}})
 	defer client.Close()
-	l, err := goredis.New([]*redis.ClusterClient{client}, redlock.WithNodeTimeout(5*time.Second))
+	l, err := goredis.New([]*redis.ClusterClient{client}, redlock.WithNodeTimeout(5*time.Second), redlock.WithoutGuard())
 	require.NoError(t, err)
 	defer l.Close()
 	for _, key := range []string{"a", "b"} { // one on each shard

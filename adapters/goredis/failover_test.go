@@ -60,7 +60,7 @@ func TestWithFailoverOptionsAHungSentinelDelaysNoLock(t *testing.T) {
 	}
 	client := goredis.NewFailoverClient(options)
 	defer client.Close()
-	l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second))
+	l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second), redlock.WithoutGuard())
 	require.NoError(t, err)
 	defer l.Close()
 	k, err := l.TryAcquire(t.Context(), "job", redlock.WithTTL(time.Hour))

@@ -28,7 +28,7 @@ func withNewer[Options any](t *testing.T, options *Options, name string, value a
 func requireOneLock(t *testing.T, client redis.UniversalClient) {
 	t.Helper()
 	defer client.Close()
-	l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(10*time.Second))
+	l, err := goredis.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(10*time.Second), redlock.WithoutGuard())
 	require.NoError(t, err)
 	defer l.Close()
 	k, err := l.TryAcquire(t.Context(), "job")

@@ -43,7 +43,7 @@ func TestAJobKeepsItsLockThroughAPlannedFailover(t *testing.T) {
 		t.Run(rule, func(t *testing.T) {
 			t.Parallel()
 			g := startGroup(t, rule)
-			l, err := goredis.New([]*redis.Client{g.client}, redlock.WithNodeTimeout(3*time.Second))
+			l, err := goredis.New([]*redis.Client{g.client}, redlock.WithNodeTimeout(3*time.Second), redlock.WithoutGuard())
 			require.NoError(t, err)
 			defer l.Close()
 			require.NoError(t, l.Do(t.Context(), "invoices", func(ctx context.Context, lock *redlock.Lock) error {

@@ -44,6 +44,8 @@ func TestTheMarginIsHowManyNodesCanStillFail(t *testing.T) {
 			require.NoError(t, cluster.Node(i).Restart())
 		}
 		time.Sleep(5 * time.Second) // the Locker finds them by itself
+		assert.InDelta(t, -1, read.value("redlock_quorum_margin"), 0, "they pause")
+		time.Sleep(10 * time.Second)
 		assert.InDelta(t, 2, read.value("redlock_quorum_margin"), 0)
 	})
 }
@@ -191,7 +193,7 @@ func TestTheMarginOfAMoverIsThatOfTheWorseList(t *testing.T) {
 				require.NoError(t, cluster.Node(1).Restart())
 				cluster.Node(3).Stop()
 				cluster.Node(4).Stop()
-				work(t, locker, 5*time.Second)
+				work(t, locker, 15*time.Second) // The restarted nodes pause first.
 				all, node := read.all(), "redlock_node_up{node="+cluster.Node(4).Addr()
 				assert.Subset(t, all, map[string]float64{"redlock_nodes": 3, "redlock_quorum_margin": -1, node + "}": 0})
 				_, twoSeries := all[node+" (previous)}"]

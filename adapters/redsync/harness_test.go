@@ -15,6 +15,7 @@ import (
 	"github.com/redquorum/go-redlock/adapters/redsync"
 	"github.com/redquorum/go-redlock/adapters/redsync/redis"
 	"github.com/redquorum/go-redlock/adapters/redsync/redis/redigo"
+	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
@@ -37,7 +38,17 @@ func newRedsync(t *testing.T, c *redlocktest.Cluster) *redsync.Redsync {
 
 func newRedsyncOn(t *testing.T, pools ...redis.Pool) *redsync.Redsync {
 	t.Helper()
-	rs := redsync.New(pools...)
+	return warmed(t, redsync.New(pools...))
+}
+
+// newUnguardedOn is newRedsyncOn for pools on which no guard can work.
+func newUnguardedOn(t *testing.T, pools ...redis.Pool) *redsync.Redsync {
+	t.Helper()
+	return warmed(t, redsync.NewWithOptions(pools, redlock.WithoutGuard()))
+}
+
+func warmed(t *testing.T, rs *redsync.Redsync) *redsync.Redsync {
+	t.Helper()
 	t.Cleanup(func() { assert.NoError(t, rs.Close()) })
 	warm := rs.NewMutex("warm-up")
 	if warm.TryLock() == nil {

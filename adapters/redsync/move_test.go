@@ -31,9 +31,9 @@ func newMove(t *testing.T, c *redlocktest.Cluster) *move {
 	return m
 }
 
-// mover returns a Redsync on pools, whose previous list has the options.
-func (m *move) mover(pools []redis.Pool, previous []*redigolib.Pool, opts ...redlock.Option) *redsync.Redsync {
-	old, err := redlock.NewWithPools(previous, opts...)
+// mover returns a Redsync on pools that moves from previous.
+func (m *move) mover(pools []redis.Pool, previous []*redigolib.Pool) *redsync.Redsync {
+	old, err := redlock.NewWithPools(previous)
 	require.NoError(m.t, err)
 	require.NoError(m.t, old.Close())
 	rs := redsync.NewWithOptions(pools, redlock.WithPrevious(old))
@@ -135,10 +135,12 @@ func TestAnOutageOfOneListIsBlamedOnItsNodes(t *testing.T) {
 func TestThePreviousFailoverGuardShortensTheNodeTimeoutAndAllowsThrough(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, c *redlocktest.Cluster) {
 		m := newMove(t, c)
-		rs := m.mover([]redis.Pool{redis.Through(m.pools[0])}, m.raw[1:], redlock.WithFailoverGuard(10*time.Second))
+		old, err := redlock.NewWithPools(m.raw[1:])
+		require.NoError(t, err)
+		require.NoError(t, old.Close())
+		rs := warmed(t, redsync.NewWithOptions([]redis.Pool{redis.Through(m.pools[0])}, redlock.WithoutGuard(), redlock.WithPrevious(old)))
 		locked(t, rs, redsync.WithTries(150))
 		c.Node(1).Hang()
-		var err error
 		assert.Less(t, timed(func() { err = rs.NewMutex("other").TryLock() }), 2*time.Second)
 		assert.Equal(t, []int{1}, failedNodes(err))
 	})

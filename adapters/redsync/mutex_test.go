@@ -748,8 +748,10 @@ func TestUnderTheFailoverGuardUnlockOutlastsAStallDespiteTheShortNodeTimeout(t *
 }
 
 func TestTheTimeToConnectDoesNotCountAgainstAShortExpiry(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
-		c.Node(0).SetDelay(300 * time.Millisecond)
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		for i := range c.Len() {
+			c.Node(i).SetDelay(300 * time.Millisecond)
+		}
 		rs := redsync.New(redigoPools(t, c, func(ctx context.Context, network, addr string) (net.Conn, error) {
 			time.Sleep(300 * time.Millisecond)
 			return c.Dial(ctx, network, addr)

@@ -9,8 +9,10 @@ import (
 
 	adapter "github.com/redquorum/go-redlock/adapters/goredis"
 	"github.com/redquorum/go-redlock/adapters/redsync"
+	redsyncredis "github.com/redquorum/go-redlock/adapters/redsync/redis"
 	"github.com/redquorum/go-redlock/adapters/redsync/redis/goredis/v9"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
 )
 
 func TestAMutexAsksTheSentinelsOfFailoverOptions(t *testing.T) {
@@ -23,7 +25,7 @@ func TestAMutexAsksTheSentinelsOfFailoverOptions(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, node.Address, "redis+sentinel://")
 
-	rs := redsync.New(p)
+	rs := redsync.NewWithOptions([]redsyncredis.Pool{p}, redlock.WithoutGuard())
 	defer rs.Close()
 	m := rs.NewMutex("job", redsync.WithExpiry(time.Hour))
 	require.NoError(t, m.Lock())
