@@ -87,6 +87,9 @@ func besideFault(ctx context.Context, t *table, row string, isOurs bool, fault s
 	open := openedLeanRedsyncRueidis(append(good, bad), redsync.WithFailFast(true))
 	if isOurs {
 		open = openedOurs(append(good, bad))
+		if err := awaitFirstPauses(ctx, c.addrs); err != nil {
+			return err
+		}
 	}
 	clients, closeAll, err := openAll(open, busyClients)
 	if err != nil {

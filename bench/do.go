@@ -9,7 +9,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutDo = `These rows call Do with an empty function. *Pair* is TryAcquire and Release without a guard. The peers do less. None of them keeps
+const aboutDo = `These rows call Do with an empty function. *Pair* is TryAcquire and Release. The peers do less. None of them keeps
 a lock that a server has forgotten from getting a second holder, and only rueidislock renews its locks and cancels the work when one is lost.
 
 Each figure is the median of %d runs, with their range in brackets. The runs of a row are about a minute apart, and each has new clients.
@@ -27,9 +27,9 @@ func doRows(five []string, round time.Duration) []*row {
 		addrs      []string
 		open       opener
 	}{
-		{"do-guard", "1 node, failover guard", five[:1], openedGuarded(five[:1], redlock.WithFailoverGuard(lockTTL))},
-		{"do-plain", "1 node, no guard", five[:1], openedOurs(five[:1])},
-		{"do-three", "3 nodes, restart guard", five[:3], openedGuarded(five[:3], redlock.WithRestartGuard(lockTTL))},
+		{"do-three", "3 nodes", five[:3], openedOurs(five[:3])},
+		{"do-one", "1 node", five[:1], openedOurs(five[:1])},
+		{"do-unguarded", "1 node, WithoutGuard", five[:1], openedOurs(five[:1], redlock.WithoutGuard())},
 	} {
 		for _, g := range []int{1, 8, 64} {
 			rows = append(rows, &row{
@@ -41,12 +41,12 @@ func doRows(five []string, round time.Duration) []*row {
 	return rows
 }
 
-// doSubjects compare Do, on a Locker that open returns, with pairs without a guard: ours and the peers'.
+// doSubjects compare Do, on a Locker that open returns, with pairs: its own and the peers'.
 func doSubjects(goroutines int, addrs []string, open opener) []subject {
 	do := func(ctx context.Context, l locks, _ int) error {
 		return l.(*ours).locker.Do(ctx, freshName(), func(context.Context, *redlock.Lock) error { return nil })
 	}
-	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, openedOurs(addrs))}
+	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, open)}
 	for _, p := range peersOn(addrs, goroutines) {
 		if p.name != nameByHand && p.name != nameRedsync && p.name != nameFailFast { // These are no library, or never the fastest.
 			all = append(all, pairs(p.name, goroutines, p.open))

@@ -44,7 +44,7 @@ func durable(ctx context.Context, _ *nodes, quick bool, progress logf) (t table,
 	}
 	t = table{title: "Every write on disk", about: aboutDurable}
 	peers := []peer{
-		{nameOurs, openedOurs(addrs, redlock.WithFencing(true))},
+		{nameOurs, openedOurs(addrs, redlock.WithoutGuard(), redlock.WithFencing(true))},
 		{nameRueidisFailFast, openedRedsyncRueidis(addrs, redsync.WithFailFast(true))},
 		{nameRueidis, openedRedsyncRueidis(addrs)},
 		{nameFailFast, openedRedigo(addrs, redsync.WithFailFast(true))},

@@ -29,14 +29,12 @@ import (
 )
 
 const aboutFleet = `Each of %d clients stands for a process, and takes and releases a new name at the given interval, for %v. Ours have the
-failover guard, or the restart guard on independent nodes. redsync on go-redis, in brackets, has no guard. CPU is a share of one core,
+default guard, and redsync on go-redis, in brackets, has none. CPU is a share of one core,
 summed over all servers of a row including Sentinels and replicas, and the time is the median of a lock with its release. TLS is version 1.3
 with an ECDSA certificate, followed by a login. The distant row has a tenth of the clients, behind a relay that delays each reply and dial.
 For rare locks over TLS, redsync's share is so small that the multiple varies from about 2 to 4 between runs.`
 
 const (
-	fleetGuard  = 2 * time.Second // It decides only how long the first pause is.
-	fleetPrefix = "{locks}:"
 	fleetUser   = "fleet" // and its password
 	fleetAway   = 5 * time.Millisecond
 )
@@ -80,10 +78,9 @@ func fleetCosts(ctx context.Context, _ *nodes, quick bool, progress logf) (t tab
 	if err := errors.Join(errSentinels, errCluster); err != nil {
 		return t, err
 	}
-	failover := redlock.WithFailoverGuard(fleetGuard)
-	one := secure.site(secure.addrs[:1], failover)
-	distant := secure.site([]string{relay.Addr()}, failover, redlock.WithDialer(dialFromAfar))
-	three := secure.site(secure.addrs, redlock.WithRestartGuard(fleetGuard))
+	one := secure.site(secure.addrs[:1])
+	distant := secure.site([]string{relay.Addr()}, redlock.WithDialer(dialFromAfar))
+	three := secure.site(secure.addrs)
 
 	t = table{title: "What a fleet costs the servers", about: fmt.Sprintf(aboutFleet, processes, span)}
 	for _, r := range []fleetRow{
@@ -194,10 +191,6 @@ func (r fleetRow) measure(ctx context.Context, open opener, span time.Duration) 
 	return cost, errors.Join(errBefore, errAfter, ctx.Err())
 }
 
-func openedInFleet(addrs []string, opts ...redlock.Option) opener {
-	return openedOurs(addrs, append(opts, redlock.WithTTL(fleetGuard), redlock.WithKeyPrefix(fleetPrefix), redlock.WithWaitForGuard(true))...)
-}
-
 func redsyncOn(clients ...goredis.UniversalClient) locks {
 	t := new(theirs)
 	var pools []redsyncredis.Pool
@@ -261,7 +254,7 @@ func (s secureServers) site(addrs []string, opts ...redlock.Option) site {
 	for _, addr := range addrs {
 		urls = append(urls, "rediss://"+fleetUser+":"+fleetUser+"@"+addr)
 	}
-	return site{s.plain[:len(addrs)], openedInFleet(urls, append(opts, redlock.WithTLSConfig(s.trust))...), func() (locks, error) {
+	return site{s.plain[:len(addrs)], openedOurs(urls, append(opts, redlock.WithTLSConfig(s.trust))...), func() (locks, error) {
 		var clients []goredis.UniversalClient
 		for _, addr := range addrs {
 			clients = append(clients, goredis.NewClient(&goredis.Options{Addr: addr, Username: fleetUser, Password: fleetUser, TLSConfig: s.trust}))
@@ -272,7 +265,7 @@ func (s secureServers) site(addrs []string, opts ...redlock.Option) site {
 
 func startSentinelSite(lab *servers.Lab) (site, error) {
 	d, err := deploySentinels(lab)
-	return site{append(d.masters, d.sentinels...), openedInFleet([]string{d.address}, redlock.WithFailoverGuard(fleetGuard)), func() (locks, error) {
+	return site{append(d.masters, d.sentinels...), openedOurs([]string{d.address}), func() (locks, error) {
 		return redsyncOn(goredis.NewFailoverClient(&goredis.FailoverOptions{MasterName: sentinelsMaster, SentinelAddrs: d.sentinels})), nil
 	}}, err
 }
@@ -283,7 +276,7 @@ func startClusterSite(lab *servers.Lab) (site, error) {
 		return site{}, err
 	}
 	url := "redis+cluster://" + strings.Join(c.Addrs(), ",")
-	return site{c.Addrs(), openedInFleet([]string{url}, redlock.WithFailoverGuard(fleetGuard)), func() (locks, error) {
+	return site{c.Addrs(), openedOurs([]string{url}), func() (locks, error) {
 		return redsyncOn(goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: c.Addrs()})), nil
 	}}, nil
 }

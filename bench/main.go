@@ -6,7 +6,7 @@
 //	go run . -quick                 the same, briefly; the figures are only good to see that it works
 //	go run . -rows .                all rows
 //	go run . -rows 'pair|hung'      some rows
-//	go run . -rows '^one-'          1 and 64 goroutines on one node, in about 15 seconds
+//	go run . -rows '^one-'          1 and 64 goroutines on one node, in about 35 seconds
 //	go run . -list                  what rows there are
 //	go run . -docs ../docs          write the default rows to benchmarks.md there
 //
@@ -81,7 +81,7 @@ func run(ctx context.Context) (err error) {
 		return nil
 	}
 
-	n, end, err := startNodes(rows.MatchString(keyClusterPairs) || rows.MatchString(keyClusterCost))
+	n, end, err := startNodes(ctx, rows.MatchString(keyClusterPairs) || rows.MatchString(keyClusterCost))
 	if err != nil {
 		return err
 	}
@@ -163,9 +163,9 @@ func replaceReport(page, report string) error {
 	return os.WriteFile(page, []byte(report), 0o644)
 }
 
-// startNodes returns the nodes and what ends them. Redis Clusters take seconds to form, so they
+// startNodes returns the nodes, once they grant locks, and what ends them. Redis Clusters take seconds to form, so they
 // are started only on demand.
-func startNodes(sharded bool) (_ *nodes, end func() error, err error) {
+func startNodes(ctx context.Context, sharded bool) (_ *nodes, end func() error, err error) {
 	var ends []func() error
 	end = func() error {
 		var errs []error
@@ -195,6 +195,17 @@ func startNodes(sharded bool) (_ *nodes, end func() error, err error) {
 			return nil, nil, err
 		}
 	}
+
+	lists := [][]string{n.healthy[:1], n.healthy, n.sick.addrs[4:], n.sick.addrs}
+	if sharded {
+		for _, masters := range n.sharded {
+			lists = append(lists, masters[:1])
+		}
+	}
+	if err := awaitFirstPauses(ctx, lists...); err != nil {
+		return nil, nil, err
+	}
+
 	for _, delay := range distances {
 		for _, addr := range n.healthy {
 			p, err := proxy.Start(addr)
@@ -252,7 +263,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"- " + machine,
 		"- " + strings.Join(versions, ", "), "",
 		"All nodes and clients share one machine, so the figures mostly show CPU time, including the nodes'. Unless stated otherwise, there",
-		"are five nodes without persistence or network latency.", "",
+		"are five nodes without persistence or network latency, and go-redlock has no options, and so the default guard.", "",
 		"A time is a round's duration divided by its pairs of acquire and release; with 64 goroutines, the latency of each pair is higher.",
 		fmt.Sprintf("Each pair makes one attempt on a new name. The subjects take turns in rounds of %s to %s, and times and ratios are medians",
 			oneNodeRound, usualRound),

@@ -15,7 +15,6 @@ import (
 	"github.com/go-redsync/redsync/v4"
 
 	"github.com/redquorum/go-redlock/redlock"
-	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
 // A tally is what a subject did in one round.
@@ -267,37 +266,10 @@ func openedOurs(addrs []string, opts ...redlock.Option) func() (locks, error) {
 	return func() (locks, error) { return openOurs(addrs, opts...) }
 }
 
-// openedGuarded waits out the pause with which a guard begins on new servers.
-func openedGuarded(addrs []string, guard redlock.Option) func() (locks, error) {
-	return func() (locks, error) {
-		l, err := openOurs(addrs, guard, redlock.WithKeyPrefix("lock:"))
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 3*lockTTL)
-		defer cancel()
-		// A bare quorum has less to do than all nodes, so this waits until the last one grants, too.
-		for {
-			k, err := l.(*ours).locker.Acquire(ctx, freshName(), redlock.WithWaitForGuard(true))
-			if err != nil {
-				return nil, errors.Join(err, l.close())
-			}
-			time.Sleep(nodeTimeout / 10)
-			status, err := admin.Of(l.(*ours).locker).Inspect(ctx, k.Name())
-			if err = errors.Join(err, k.Release(ctx)); err != nil {
-				return nil, errors.Join(err, l.close())
-			}
-			if status.HeldOn() == len(addrs) {
-				return l, nil
-			}
-		}
-	}
-}
-
-// guardSubjects make pairs on the first of the nodes, without and with the failover guard.
+// guardSubjects make pairs on the first of the nodes, with and without the default guard.
 func guardSubjects(goroutines int, addrs []string) []subject {
 	first := addrs[:1]
-	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameGuard, goroutines, openedGuarded(first, redlock.WithFailoverGuard(lockTTL)))}
+	return []subject{pairs(nameOurs, goroutines, openedOurs(first)), pairs(nameUnguarded, goroutines, openedOurs(first, redlock.WithoutGuard()))}
 }
 
 func openedRedigo(addrs []string, options ...redsync.Option) func() (locks, error) {
@@ -493,7 +465,7 @@ func pairRows(n *nodes, quick bool) []*row {
 	far := slices.Max(distances)
 	add(&row{
 		topic: topicOptions, key: "guard-away", title: fmt.Sprintf("1 node %v away", far), subjects: guardSubjects(1, n.distant[far]),
-		note: "a third round trip would make it 1.5×",
+		note: "a third round trip for the guard would make it 0.67×",
 	})
 	add(&row{topic: topicOptions, key: "shared", title: "1 goroutine", subjects: []subject{
 		pairs(nameOurs, 1, openedOurs(five)), readerPairs(10, five), readerPairs(1000, five),

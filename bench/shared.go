@@ -13,7 +13,7 @@ import (
 func readerPairs(others int, addrs []string) subject {
 	name, shared := freshName(), redlock.WithShared(true)
 	open := func() (locks, error) {
-		locker, err := redlock.New(addrs, redlock.WithTTL(lockTTL))
+		locker, err := redlock.New(addrs)
 		if err != nil {
 			return nil, err
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	lockTTL = 10 * time.Second
+	lockTTL = redlock.DefaultTTL
 	// nodeTimeout is our default, and what the peers' clients are set to: theirs wait without end, or seconds.
 	nodeTimeout = redlock.DefaultNodeTimeout
 	// idleConns keeps the peers from dialling in the midst of a measurement; each of their calls takes a connection.
@@ -42,7 +42,7 @@ const (
 	nameByHand          = "by hand, rueidis"
 	nameFloor           = "floor"
 	nameFencing         = "with fencing"
-	nameGuard           = "with the failover guard"
+	nameUnguarded       = "without a guard"
 	nameOneByOne        = "10 × TryAcquire"
 	nameTheirTen        = "redsync, rueidis, fail-fast, 10 ×"
 	nameOursTenAll      = "TryAcquireAll of 10"
@@ -69,7 +69,7 @@ type ours struct {
 }
 
 func openOurs(addrs []string, opts ...redlock.Option) (locks, error) {
-	locker, err := redlock.New(addrs, append([]redlock.Option{redlock.WithTTL(lockTTL)}, opts...)...)
+	locker, err := redlock.New(addrs, opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -89,8 +89,8 @@ func (s scenario) measure(ctx context.Context) (cells []string, err error) {
 	}
 	unfenced := redlock.WithFencing(false) // This is the default, which accident.Redlock changes.
 	subjects := []*subject{
-		{library: accident.Redlock(unfenced, redlock.WithFailoverGuard(lockTTL))},
 		{library: accident.Redlock(unfenced)},
+		{library: accident.Redlock(unfenced, redlock.WithoutGuard())},
 		{library: openPatientRedsync},
 	}
 	for i, sub := range subjects {

@@ -1,6 +1,6 @@
 // Command failover prints two Markdown tables that compare go-redlock with other libraries when a
 // replicated Redis fails over. It starts redis-server processes of its own. The flag -table selects
-// one table: exclusion or availability. All locks have a TTL of 10 s, and so has the failover guard.
+// one table: exclusion or availability. All locks have a TTL of 10 s, and the guard is the default one.
 //
 // # Exclusion
 //

@@ -98,7 +98,7 @@ func play(ctx context.Context, setup accident.Setup, a accident.Accident) (cells
 	}
 	defer func() { err = errors.Join(err, rig.Close()) }()
 	contest := accident.NewContest(rig, lockTTL,
-		accident.Redlock(redlock.WithFailoverGuard(lockTTL)), accident.Redlock(), openRedsync, openRedislock, openRueidislock)
+		accident.Redlock(), accident.Redlock(redlock.WithoutGuard()), openRedsync, openRedislock, openRueidislock)
 	defer contest.Close()
 	outcomes, err := contest.Play(ctx, accident.Step{Accident: a, After: 500 * time.Millisecond})
 	if err != nil {
