@@ -34,9 +34,6 @@ type Piece struct {
 	// Unwatched says that the piece shows no context for the work, and so learns of a loss only at the release.
 	Unwatched bool
 
-	// NewLocker is set if the piece makes its own Locker. Other pieces get one with the default guard and TTL.
-	NewLocker func(addrs []string, opts ...redlock.Option) (*redlock.Locker, error)
-
 	Run func(ctx context.Context, locker *redlock.Locker, s *Scene) error
 }
 
@@ -169,19 +166,11 @@ func (p *Piece) Try(t *testing.T) {
 	}
 }
 
-func (p *Piece) newLocker(nodes *redlocktest.Cluster) (*redlock.Locker, error) {
-	opts := []redlock.Option{redlock.WithDialer(nodes.Dial), redlock.WithOutageTolerance(15 * time.Second)}
-	if p.NewLocker != nil {
-		return p.NewLocker(nodes.Addrs(), opts...)
-	}
-	return redlock.New(nodes.Addrs(), opts...)
-}
-
 // play runs the piece after the guard's first pause.
 func (p *Piece) play(t *testing.T, o outcome) *Scene {
 	t.Helper()
 	nodes := redlocktest.StartPiped(t, 1)
-	locker, err := p.newLocker(nodes)
+	locker, err := redlock.New(nodes.Addrs(), redlock.WithDialer(nodes.Dial), redlock.WithOutageTolerance(15*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
