@@ -60,7 +60,7 @@ func TestRunCheckAndNewFromEnvGiveTheSameHint(t *testing.T) {
 		{"rediss://" + strict, "", "see (--tls-ca|REDLOCK_TLS_CA)"},
 		{node.Addr(), "PREVIOUS_NODES=rediss://" + strict, "see (--previous-tls-ca|REDLOCK_PREVIOUS_TLS_CA)"},
 		{strict, "TLS_SERVER_NAME=locks;PREVIOUS_NODES=" + startStrictTLS(t), "both lists.* REDLOCK_PREVIOUS_TLS_SERVER_NAME"},
-		{strict, "TLS_INSECURE=true;FAILOVER_GUARD=0", "see (--tls-cert|REDLOCK_TLS_CERT)"},
+		{strict, "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"rediss+sentinel://" + strict + "/name", "TLS_INSECURE=true", "see (--tls-cert|REDLOCK_TLS_CERT)"},
 		{"redis+sentinel://" + node.Addr() + "/name?sentinel_password=x", "PASSWORD=hunter2", `disabled. \(check the Sentinels' login`},
 		{"redis+sentinel://" + node.Addr() + "/name?sentinel_password=hunter2+", "", "Sentinels' login.* %2B"},
