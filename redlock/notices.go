@@ -57,7 +57,7 @@ func (l *Locker) announcePause(m *miss) {
 			cause = n.Addr + ": " + n.Err.Error()
 		}
 	}
-	cmp.Or(l.config.Alarms, l.log).Warn("waiting for the end of a guard's pause",
+	cmp.Or(l.config.Alarms, l.log).Warn("waiting because of a guard's pause",
 		"names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", refusal.PauseRemedy(m.wayOut))
 }
 

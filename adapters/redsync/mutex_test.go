@@ -750,10 +750,10 @@ func TestUnderTheFailoverGuardUnlockOutlastsAStallDespiteTheShortNodeTimeout(t *
 func TestTheTimeToConnectDoesNotCountAgainstAShortExpiry(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
 		for i := range c.Len() {
-			c.Node(i).SetDelay(300 * time.Millisecond)
+			c.Node(i).SetDelay(250 * time.Millisecond)
 		}
 		rs := redsync.New(redigoPools(t, c, func(ctx context.Context, network, addr string) (net.Conn, error) {
-			time.Sleep(300 * time.Millisecond)
+			time.Sleep(250 * time.Millisecond)
 			return c.Dial(ctx, network, addr)
 		})...)
 		t.Cleanup(func() { require.NoError(t, rs.Close()) })
