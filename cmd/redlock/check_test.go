@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
@@ -88,6 +89,7 @@ func TestCheckBeginsThePauseOfEachKindOfNodeOnlyWithPrepare(t *testing.T) {
 			if name != "one server" {
 				terms, err := redis.Strings(prepared()[0].Do("KEYS", "redlock:*term"))
 				require.NoError(t, err)
+				terms = append(terms, scripts.Guard{}.Keys()[1]) // The first term of Sentinels is not stored.
 				_, err = prepared()[0].Do("SET", terms[0], "99")
 				require.NoError(t, err)
 				out, _ = checkOn(t, env)

@@ -113,7 +113,7 @@ func TestReadersThatCannotBeNamedAreNotBroken(t *testing.T) {
 	user := func(name string, keys ...any) client {
 		_, err := server.Do("ACL", append([]any{"SETUSER", name, "on", ">pw", "+@all", "&*", "~lock:*", "~redlock:[fqc]*"}, keys...)...)
 		require.NoError(t, err)
-		l, err := redlock.New([]string{"redis://" + name + ":pw@" + server.Addr()}, redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(20*time.Second))
+		l, err := redlock.New([]string{"redis://" + name + ":pw@" + server.Addr()}, redlock.WithoutGuard(), redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(20*time.Second))
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		return client{l, admin.Of(l)}

@@ -17,7 +17,7 @@ func TestAPageThatIsTooLargeFailsTheListingButNoLock(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Do("SET", strings.Repeat("x", 2<<20), 1)
 	require.NoError(t, err)
-	l, err := redlock.New([]string{s.Addr()}, redlock.WithTTL(10*time.Minute), redlock.WithNodeTimeout(3*time.Second))
+	l, err := redlock.New([]string{s.Addr()}, redlock.WithoutGuard(), redlock.WithTTL(10*time.Minute), redlock.WithNodeTimeout(3*time.Second))
 	require.NoError(t, err)
 	defer l.Close()
 	lock, err := l.TryAcquire(t.Context(), job)

@@ -35,7 +35,7 @@ func holdPermits(t *testing.T, l client, name string, permits int) {
 
 func connected(t *testing.T, addr string) client {
 	t.Helper()
-	l, err := redlock.New([]string{addr}, redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(20*time.Second))
+	l, err := redlock.New([]string{addr}, redlock.WithoutGuard(), redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return client{l, admin.Of(l)}
