@@ -20,7 +20,7 @@ func TestWaitingAndSeveralNamesOnACluster(t *testing.T) {
 	c, err := servers.For(t).Cluster(3, 0)
 	require.NoError(t, err)
 	connect := func() *redlock.Locker {
-		l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour),
+		l, err := redlock.New(c.Addrs()[:1], redlock.WithoutGuard(), redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour),
 			redlock.WithRetryDelay(time.Hour, time.Hour), redlock.WithMaxWait(time.Minute))
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, l.Close()) })

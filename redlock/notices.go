@@ -38,16 +38,20 @@ func (l *Locker) wayOut(list lease.Set) string {
 	return c.WayOut(c)
 }
 
-// pauseNotice is when the pause ends that was last logged, on the clock of the Locker.
+// pauseNotice is until when no further pause is logged, on the clock of the Locker.
 type pauseNotice struct{ until atomic.Int64 }
 
+// longestSilence bounds that time, since the caller that was logged may give up, and another begin to wait.
+const longestSilence = time.Minute
+
 // announcePause logs that a caller waits for a pause of the default guard. However many callers wait, and
-// however often the pause begins again, there is no further line before the end that this one names.
+// however often the pause begins again, there is no further line before the end that this one names, or for a minute.
 //
 // The pools log pauses too, but not that a longer lock must wait for longer.
 func (l *Locker) announcePause(m *miss) {
-	logged := l.pauseNotice.until.Load()
-	if m.wayOut == "" || int64(l.now()) < logged || !l.pauseNotice.until.CompareAndSwap(logged, int64(m.pauseEnd+pauseSlack)) {
+	now, silentUntil := l.now(), l.pauseNotice.until.Load()
+	next := min(m.pauseEnd+pauseSlack, now+longestSilence)
+	if m.wayOut == "" || int64(now) < silentUntil || !l.pauseNotice.until.CompareAndSwap(silentUntil, int64(next)) {
 		return
 	}
 
@@ -57,8 +61,9 @@ func (l *Locker) announcePause(m *miss) {
 			cause = n.Addr + ": " + n.Err.Error()
 		}
 	}
-	cmp.Or(l.config.Alarms, l.log).Warn("waiting because of a guard's pause",
-		"names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", refusal.PauseRemedy(m.wayOut))
+
+	log := cmp.Or(l.config.Alarms, l.log)
+	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", m.quorumError().remedy())
 }
 
 // defaultLogLimit is how long Close waits for the default logger, which blocks if nobody reads standard error.

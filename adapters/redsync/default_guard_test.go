@@ -66,3 +66,15 @@ func TestAPoolThatCannotBeGuardedIsRefusedWithTheWayOut(t *testing.T) {
 		require.ErrorContains(t, err, "REDLOCK_NO_GUARD=true or redlock.WithoutGuard()")
 	})
 }
+
+func TestTheVariableHoldsForAPoolThatIsAlreadyInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlocktest.StartPiped(t, 1)
+		require.NoError(t, c.Node(0).RestartEmpty())
+		pools := redigoPools(t, c, c.Dial)
+		require.ErrorIs(t, newRedsyncOn(t, pools...).NewMutex(job).TryLock(), redsync.ErrFailed)
+
+		t.Setenv("REDLOCK_NO_GUARD", "true")
+		require.NoError(t, newRedsyncOn(t, pools...).NewMutex(job).TryLock())
+	})
+}

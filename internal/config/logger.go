@@ -3,11 +3,15 @@ package config
 import (
 	"context"
 	"log/slog"
+	"sync"
 )
 
 // DefaultLogger is the logger of a Locker that was given none. It passes warnings and errors to
 // whichever logger is [slog.Default] at the time, since programs often set that after making a Locker.
 var DefaultLogger = slog.New(defaultHandler{})
+
+// saidByDefault is [poolhooks.Hooks.Said] for DefaultLogger. Some programs make a Locker for each lock.
+var saidByDefault sync.Map
 
 type defaultHandler struct{}
 

@@ -46,8 +46,8 @@ const (
 // pause doubles each time, up to a minute. Errors that lead returns while it leads, and failures to get the lock, go to
 // the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
 //
-// If the Locker has no logger, [log/slog.Default] gets these lines. It hears only once a minute that Run cannot
-// reach a quorum of nodes, as with a wrong port.
+// If the Locker has no logger, [log/slog.Default] gets one such line a minute at most, and none for
+// a lock that another candidate holds.
 //
 // A logger that blocks does not keep Run from competing. While one line is being written, Run drops
 // further ones. Before it returns, it waits for the line that is being written.
@@ -118,7 +118,7 @@ type candidate struct {
 
 	competed   bool          // it has led, or others were ahead of it
 	failure    error         // the latest permanent failure
-	quietUntil time.Duration // the default logger hears of no outage before then
+	quietUntil time.Duration // the default logger gets nothing before then
 	logging    chan struct{} // is full while a line is being written
 }
 
@@ -136,9 +136,9 @@ func (c *candidate) note(err error) {
 // log reports why the candidate does not lead, and never blocks.
 func (c *candidate) log(err error) {
 	logger := c.locker.Logger
-	if logger == config.DefaultLogger && errors.Is(err, redlock.ErrNoQuorum) {
+	if logger == config.DefaultLogger {
 		now := c.locker.Clock.Elapsed()
-		if now < c.quietUntil {
+		if now < c.quietUntil || errors.Is(err, redlock.ErrTaken) {
 			return
 		}
 		c.quietUntil = now + time.Minute

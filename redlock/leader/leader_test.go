@@ -295,6 +295,22 @@ func TestACandidateWithoutALoggerReportsThatItReachesNoNode(t *testing.T) {
 }
 
 // It is not parallel, because it redirects the default logger.
+func TestAHealthyStandbyWithoutALoggerIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		harness.RedirectDefaultLog(t, slog.NewTextHandler(&logged, nil))
+		c := harness.NewCluster(t, 1)
+		c.Node(0).Set(harness.Job, "the leader's", time.Hour)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		l := harness.NewLocker(t, c, harness.WithDefaultLogger())
+		require.NoError(t, leader.Run(ctx, l, harness.Job, idle, redlock.WithMaxWait(time.Second)))
+		synctest.Wait()
+		assert.Empty(t, logged.String())
+	})
+}
+
+// It is not parallel, because it redirects the default logger.
 func TestALogThatBlocksDelaysNeitherAnElectionNorShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		harness.BlockDefaultLog(t)

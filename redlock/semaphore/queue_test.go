@@ -180,7 +180,7 @@ func TestTheLastOfAThousandPermitsIsFoundAndHandedOverOnACluster(t *testing.T) {
 	const permits = 1000
 	c, err := servers.For(t).Cluster(3, 0)
 	require.NoError(t, err)
-	l, err := redlock.New(c.Addrs()[:1], redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour), redlock.WithMaxWait(time.Minute))
+	l, err := redlock.New(c.Addrs()[:1], redlock.WithoutGuard(), redlock.WithNodeTimeout(10*time.Second), redlock.WithTTL(time.Hour), redlock.WithMaxWait(time.Minute))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	for _, name := range []string{"spread", "{tagged}"} {
