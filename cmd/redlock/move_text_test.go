@@ -55,7 +55,7 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 func TestOnlyTheTextOfCheckWaitsForAPauseOfThePreviousList(t *testing.T) {
 	c := redlocktest.Start(t, 2)
 	env := []string{
-		slowMachine, "REDLOCK_NODES=" + c.Node(1).Addr(),
+		slowMachine, "REDLOCK_NODES=" + c.Node(1).Addr(), "REDLOCK_RESTART_GUARD=0",
 		"REDLOCK_PREVIOUS_NODES=" + c.Node(0).Addr(), "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_PREVIOUS_FAILOVER_GUARD=1h",
 	}
 
