@@ -11,7 +11,7 @@ import (
 )
 
 // newExample returns an Admin of embedded nodes, on which a worker holds locks.
-func newExample(names []string, opts ...redlock.Option) (*admin.Admin, func()) {
+func newExample(names []string) (*admin.Admin, func()) {
 	cluster, err := redlocktest.New(3)
 	if err != nil {
 		panic(err)
@@ -19,7 +19,7 @@ func newExample(names []string, opts ...redlock.Option) (*admin.Admin, func()) {
 	if err := cluster.Node(0).Restart(); err != nil {
 		panic(err)
 	}
-	worker, err := redlock.New(cluster.Addrs(), redlock.WithRestartGuard(10*time.Second), redlock.WithOwner("worker 7"))
+	worker, err := redlock.New(cluster.Addrs(), redlock.WithOwner("worker 7"))
 	if err != nil {
 		panic(err)
 	}
@@ -28,7 +28,7 @@ func newExample(names []string, opts ...redlock.Option) (*admin.Admin, func()) {
 			panic(err)
 		}
 	}
-	a, err := admin.New(cluster.Addrs(), append(opts, redlock.WithNodeTimeout(5*time.Second))...) // the machine may be busy
+	a, err := admin.New(cluster.Addrs(), redlock.WithNodeTimeout(5*time.Second)) // the machine may be busy
 	if err != nil {
 		panic(err)
 	}
@@ -56,7 +56,7 @@ func ExampleAdmin_List() {
 }
 
 func ExampleAdmin_Check() {
-	a, stop := newExample(nil, redlock.WithRestartGuard(time.Minute))
+	a, stop := newExample(nil)
 	defer stop()
 
 	report, err := a.Check(context.Background())
