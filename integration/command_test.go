@@ -192,6 +192,17 @@ func TestTheCommandOperatesLocksOnRealNodes(t *testing.T) {
 	assert.Equal(t, 1, status, out)
 }
 
+func TestWithNoFlagTheCommandWaitsOutThePauseOfNewNodesEvenWithTry(t *testing.T) {
+	t.Parallel()
+	c := nodes.Start(t, 1)
+	status, _, errs := runToEnd(t, guardedCommand(t, c, "run", "--try", "--wait-for-guard=false", "job", "--", "true"))
+	require.Equal(t, 194, status, errs)
+
+	status, out, errs := runToEnd(t, guardedCommand(t, c, "run", "--try", "job", "--", "echo", "ran"))
+	assert.Equal(t, 0, status, errs)
+	assert.Equal(t, "ran\n", out)
+}
+
 func TestTheCommandReachesNodesThatWantAPasswordAndEncryption(t *testing.T) {
 	t.Parallel()
 	c := nodes.Start(t, 3, nodes.WithTLS(), nodes.WithACL("locker", "p:ss word", "~*", "&*", "+@all"))

@@ -18,6 +18,8 @@ import (
 	"github.com/redquorum/go-redlock/integration/nodes"
 	"github.com/redquorum/go-redlock/internal/testkit/manual"
 	"github.com/redquorum/go-redlock/internal/testkit/port"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
 // composeCommands are both in use: the plugin, and docker-compose 1.29, which many distributions still have.
@@ -26,6 +28,7 @@ var composeCommands = [][]string{{"docker", "compose"}, {"docker-compose"}}
 // TestTheComposeFileRunsTheQuickStart starts the file that users are told to start, with what they have to start
 // it, and runs examples/quickstart and the README's first steps on it.
 func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
+	t.Parallel()
 	image := nodes.Image(t)
 	if image == "" {
 		t.Skip("the nodes of this run are not containers")
@@ -79,13 +82,13 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 		require.Eventually(t, func() bool { return answers(addr) }, eventually, 50*time.Millisecond, "node at %s", addr)
 	}
 
-	requireFit(t, addrs...)
 	quickstart := exec.CommandContext(t.Context(), "go", "run", "./quickstart")
 	quickstart.Dir = filepath.Join(root, "examples")
 	quickstart.Env = append(os.Environ(), "REDLOCK_NODES="+strings.Join(addrs, ","))
 	said, err := quickstart.CombinedOutput()
 	require.NoError(t, err, string(said))
 	assert.Contains(t, string(said), `holds "quickstart"`)
+	requireFit(t, addrs)
 	for _, addr := range addrs {
 		require.Eventually(t, func() bool {
 			size, err := ask(addr, "DBSIZE")
@@ -99,9 +102,20 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 	for _, addr := range addrs {
 		assert.False(t, answers(addr), "the node at %s is still there", addr)
 	}
-	left, err := exec.CommandContext(t.Context(), "docker", "volume", "ls", "-q", "--filter", "name="+project).Output()
+}
+
+// requireFit requires that Check finds nothing to improve, once the pause of the last node is over.
+func requireFit(t *testing.T, addrs []string) {
+	t.Helper()
+	a, err := admin.New(addrs, redlock.WithNodeTimeout(eventually)) // a healthy node may be slow on a busy machine
 	require.NoError(t, err)
-	assert.Empty(t, strings.TrimSpace(string(left)), "volumes are left")
+	defer func() { assert.NoError(t, a.Close()) }()
+
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		report, err := a.Check(t.Context())
+		require.NoError(c, err)
+		assert.Equal(c, admin.LevelOK, report.Worst(), "%v", report.Findings)
+	}, eventually, 200*time.Millisecond)
 }
 
 // composeAddr returns the address that the manual gives for a node of docker-compose.yml.

@@ -35,13 +35,8 @@ func TestWithTheDurableLinesTheConfigurationToDeployNeedsNoGuard(t *testing.T) {
 
 	server, err := servers.For(t).ServerFrom(durable)
 	require.NoError(t, err)
-	requireFit(t, server.Addr())
-}
-
-// requireFit requires that Check finds nothing to improve, but for nodes that have just been started.
-func requireFit(t *testing.T, addrs ...string) {
-	t.Helper()
-	a, err := admin.New(addrs, redlock.WithNodeTimeout(eventually)) // a healthy node may be slow on a busy machine
+	// A healthy node may be slow on a busy machine.
+	a, err := admin.New([]string{server.Addr()}, redlock.WithoutGuard(), redlock.WithNodeTimeout(eventually))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, a.Close()) })
 	levels, report := findings(t, a)

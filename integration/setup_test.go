@@ -75,7 +75,8 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 
 	byDNS := readRecipe(t, manual.DNSRecipe)
 	byDNS.dir, byDNS.local = r.dir, r.local
-	byDNS.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
+	// Check advises an explicit guard only to a client that has one.
+	byDNS.requireAdvice(r.local.Replace(r.blocks["sh"][0]) + "export REDLOCK_FAILOVER_GUARD=30s")
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
@@ -176,7 +177,7 @@ func (r *recipe) requireAdvice(forget string) {
 
 // follow has check advise the recipe's variables on its new servers, and then uses them.
 func (r *recipe) follow(want verdict) {
-	r.requireAdvice("unset REDLOCK_{FAILOVER_GUARD,TTL,OUTAGE_TOLERANCE}")
+	r.requireAdvice("unset REDLOCK_{TTL,OUTAGE_TOLERANCE}")
 	r.use(want)
 }
 

@@ -36,7 +36,7 @@ func TestRunWarnsOfEvictionOnlyOnceKeysWereEvicted(t *testing.T) {
 		require.NoError(t, err, out)
 		return out
 	}
-	const run = "redlock run job -- true"
+	const run = "redlock run --no-guard job -- true" // A guard would also warn of its pauses.
 	assert.Empty(t, printed(run))
 
 	for i := range 100 {
@@ -46,7 +46,7 @@ func TestRunWarnsOfEvictionOnlyOnceKeysWereEvicted(t *testing.T) {
 	_, err = server.Do("FLUSHALL") // The lock itself must not be evicted.
 	require.NoError(t, err)
 	assert.Regexp(t, `^[^\n]*level=WARN msg="node may evict locks[^\n]*volatile-lru[^\n]* evicted_keys=\d+\n$`, printed(run+" 2>&1 >/dev/null"))
-	assert.Equal(t, 1, strings.Count(printed("redlock -v run job -- true"), "may evict"))
+	assert.Equal(t, 1, strings.Count(printed("redlock -v run --no-guard job -- true"), "may evict"))
 
 	// Nobody reads the pipe that is standard error, and the first writer has filled it.
 	const stalled = `cd "$0" && mkfifo full && exec 3<>full && { timeout 1 cat /dev/zero >&3; timeout 30 ` + run + ` 2>&3; }`
@@ -74,7 +74,8 @@ func TestTheManualsLineStopsADeploymentUnlessTheVerdictsAreYes(t *testing.T) {
 		summary   string // is in the text of check
 	}{
 		"a guarded server":      {variables: guard, passes: true},
-		"no guard":              {},
+		"the default guard":     {passes: true},
+		"no guard":              {variables: "REDLOCK_NO_GUARD=true "},
 		"eviction that pauses":  {variables: guard, settings: cache, passes: true},
 		"accepted eviction":     {variables: guard + "REDLOCK_ACCEPT_EVICTION=true ", settings: cache},
 		"a wrong variable":      {variables: "REDLOCK_FAILOVER_GUARD=soon "},
