@@ -124,3 +124,28 @@ func TestCheckFindsACacheThatEvictsUnderTheDefaultGuard(t *testing.T) {
 	out, _ = checkOn(t, env, "--no-guard")
 	assert.Regexp(t, `(?s)error: eviction.*restart +no.*memory is full +no`, out)
 }
+
+func TestCheckNamesTheKeysOfTheDefaultGuardThatAnACLDenies(t *testing.T) {
+	t.Parallel()
+	s, err := servers.For(t).Server("user narrow on >secret ~lock:* &* +@all")
+	require.NoError(t, err)
+
+	out, ok := checkOn(t, []string{"REDLOCK_NODES=redis://narrow:secret@" + s.Addr(), "REDLOCK_KEY_PREFIX=lock:"})
+	assert.False(t, ok)
+	assert.Contains(t, out, "redlock:guard:lock:")
+	assert.Contains(t, out, "--no-guard")
+}
+
+func TestInspectAcceptsAMoveThatChangesOnlyTheGuard(t *testing.T) {
+	t.Parallel()
+	s, err := servers.For(t).Server()
+	require.NoError(t, err)
+
+	env := []string{
+		"REDLOCK_NODES=" + s.Addr(), "REDLOCK_PREVIOUS_NODES=" + s.Addr(), "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_PREVIOUS_FAILOVER_GUARD=0",
+		"REDLOCK_NODE_TIMEOUT=5s",
+	}
+	_, stdout, stderr := programApart(t, env, "inspect", "job")
+	assert.Contains(t, stdout, "free", stderr)
+	assert.Zero(t, guardKeysOn(t, s))
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/demo"
+	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/settings"
 )
 
@@ -42,7 +43,7 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 					return err
 				}
 				// The demo restarts no server, and new ones would pause for longer than it lasts.
-				options.Reach = append(options.Reach, withoutDefaultGuards)
+				options.Reach = append(options.Reach, config.Func(func(c *config.Locker) { *c = *c.WithoutDefaultGuards() }))
 			}
 
 			ok, err := demo.Run(ctx, options)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/info"
@@ -22,6 +23,9 @@ import (
 
 // This file reads the keys that guard.lua, evicted.lua and homes.lua write, and draws their conclusions
 // without writing. No lock depends on it.
+
+// ErrGuardKeys is a [Forecast.Refusal].
+var ErrGuardKeys = errors.New("cannot read the failover guard's keys")
 
 // A Forecast says what a client with the default guard would meet on a server. The zero value means
 // that it would get locks, or that there is no such guard to allow for.
@@ -53,8 +57,8 @@ func (s *Set) Forecast(ctx context.Context, server *pool.Pool) Forecast {
 	defer func() { _ = r.conn.Close() }() // Nothing more is read from it.
 
 	if err := r.read(); err != nil {
-		if r.isMiniredis() {
-			return Forecast{}
+		if r.info["run_id"] == "" && info.SaysMiniredis(r.do("HELLO", 2)) {
+			return Forecast{} // It gets no default guard.
 		}
 		r.Refusal = err
 		r.Due = false
@@ -182,7 +186,7 @@ func (r *reading) readMarker(keys guardKeys, term string) error {
 		errTerm = nil // Without witnesses, clients do not use that key.
 	}
 	if err := cmp.Or(errMarker, errTerm); err != nil {
-		return fmt.Errorf("reading the keys of the failover guard: %w", err)
+		return fmt.Errorf("%w %q: %w", ErrGuardKeys, []string{secret.WithoutAssignment(keys.marker), secret.WithoutAssignment(keys.term)}, err)
 	}
 	r.Term = cmp.Or(stored, "0")
 
@@ -257,14 +261,4 @@ func (r *reading) leftSince(began string, length time.Duration) (left time.Durat
 		return max(length-passed, 0), true, nil
 	}
 	return 0, false, nil
-}
-
-// isMiniredis reports whether the server is the one that gets no default guard.
-func (r *reading) isMiniredis() bool {
-	if r.info["run_id"] != "" {
-		return false
-	}
-	fields, _ := redis.Values(r.do("HELLO", 2))
-	first, _ := redis.StringMap(fields[:min(2, len(fields))], nil)
-	return first["server"] == "miniredis"
 }

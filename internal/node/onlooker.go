@@ -43,7 +43,7 @@ func (s *Set) newOnlooker() *Set {
 	o := &Set{Locker: s.Locker, Lists: s.Lists, Ops: s.Ops}
 	o.looks = true
 
-	all, _ := Join(withoutDefaultGuards(s.Locker))
+	all, _ := Join(s.WithoutDefaultGuards())
 	var current, previous ClusterRegistry // One cluster can be both lists, with two prefixes.
 	for i, c := range all {
 		c.Logger = slog.New(withoutEvictions{s.Logger.Handler()})
@@ -74,26 +74,11 @@ func again(c pool.Config, registry *ClusterRegistry) Node {
 	return n
 }
 
-func withoutDefaultGuards(c *config.Locker) *config.Locker {
-	if c == nil {
-		return nil
-	}
-
-	bare := *c
-	bare.Previous = withoutDefaultGuards(c.Previous)
-	if c.Guard == config.DefaultGuard {
-		bare.Guard = config.OffByOption
-		bare.Node.RestartGuard, bare.Node.FailoverGuard, bare.Node.FailoverDelay = 0, 0, 0
-	}
-	return &bare
-}
-
 // defaultGuards returns those of some lists together, for a lock with the Locker's default options.
 func (s *Set) defaultGuards(lists ...*config.Locker) (all config.Guards) {
 	for _, list := range lists {
 		if list != nil && list.Guard == config.DefaultGuard {
-			g := list.GuardsFor(&s.Lock)
-			all = config.Guards{Restart: max(all.Restart, g.Restart), Failover: max(all.Failover, g.Failover), Delay: max(all.Delay, g.Delay)}
+			all = all.Max(list.GuardsFor(&s.Lock))
 		}
 	}
 	return all

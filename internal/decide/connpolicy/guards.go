@@ -6,6 +6,11 @@ import "time"
 // of 0 is off.
 type Guards struct{ Restart, Failover, Delay time.Duration }
 
+// Max returns the greater of each setting.
+func (g Guards) Max(other Guards) Guards {
+	return Guards{Restart: max(g.Restart, other.Restart), Failover: max(g.Failover, other.Failover), Delay: max(g.Delay, other.Delay)}
+}
+
 // Covering returns the guards with those lengthened that are on, and too short for a promise of that
 // length. The failover guard gets the margin for a second failover too.
 func (g Guards) Covering(promise time.Duration) Guards {
