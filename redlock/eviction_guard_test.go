@@ -97,6 +97,19 @@ func TestAnEvictedLockGetsNoSecondHolderUnlessThatIsAccepted(t *testing.T) {
 	assert.ErrorAs(t, err, new(*pool.PausedError), "the rest of the guard stays")
 }
 
+func TestAnEvictionIsNoticedThoughTheServerHadNoLimitWhenTheRivalConnected(t *testing.T) {
+	t.Parallel()
+	c := newCache(t)
+	c.do("CONFIG", "SET", "maxmemory", 0)
+	l := lockerOn(t, []string{c.Addr()}, redlock.WithRestartGuard(2*time.Second), redlock.WithTTL(2*time.Second))
+	_, err := l.Acquire(t.Context(), job)
+	require.NoError(t, err)
+
+	c.evictAll()
+	_, err = l.TryAcquire(t.Context(), job)
+	require.ErrorContains(t, err, "has evicted keys")
+}
+
 func TestAServerThatEvictsNoMoreIsNotAskedForItsCount(t *testing.T) {
 	t.Parallel()
 	c := newCache(t)

@@ -207,7 +207,7 @@ func (r *reading) readMarker(keys guardKeys, term string) error {
 const errUndated = redis.Error("EVICTS it has evicted keys, and the guard cannot store when")
 
 func (r *reading) readEvictions(key string) error {
-	count, evicts := r.info["evicted_keys"], r.info.Eviction() != ""
+	count, evicts := r.info["evicted_keys"], r.info.HasEvictingPolicy()
 	if count == "" || (count == "0" && !evicts) {
 		return nil
 	}
