@@ -52,11 +52,8 @@ func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
 
 	// The changelog has these two steps for processes that had a TTL of 30 s by default.
 	for kind, open := range map[string]func(release, *testing.T, []string, ...string) client{
-		"NewFromEnv": func(r release, t *testing.T, addrs []string, env ...string) client {
-			t.Helper()
-			return r.fromEnv(t, addrs, env...)
-		},
-		"run": release.run,
+		"NewFromEnv": release.clientFromEnv,
+		"run":        release.run,
 	} {
 		overlaps := func(t *testing.T, size int, env ...string) bool {
 			s := startSite(t, size)
@@ -168,6 +165,12 @@ func (r release) withNew(t *testing.T, addrs []string) program {
 func (r release) fromEnv(t *testing.T, addrs []string, env ...string) program {
 	t.Helper()
 	return program{startPeer(t, r.plain, nil, withNodes(addrs, env)...)}
+}
+
+// clientFromEnv is fromEnv with the signature of run.
+func (r release) clientFromEnv(t *testing.T, addrs []string, env ...string) client {
+	t.Helper()
+	return r.fromEnv(t, addrs, env...)
 }
 
 // tryUntil repeats an attempt until done accepts the reply, which it returns.
