@@ -40,12 +40,13 @@ func overlapAfterRestarts(t *testing.T, opts ...redlock.Option) time.Duration {
 	cable := proxy.Front(t, c.Addrs())
 	holder, veteran := open(cable.Addrs()), open(c.Addrs())
 
-	for range 5 {
+	// A busy Docker engine can take half a minute for the restarts. The later tries allow for that.
+	for _, ttl := range []time.Duration{redlock.DefaultTTL, 30 * time.Second, 90 * time.Second} {
 		// The veteran has seen the nodes grant locks, so it must notice by itself that they restart.
-		warm, err := veteran.Acquire(t.Context(), "warm-up")
+		warm, err := veteran.Acquire(t.Context(), "warm-up", redlock.WithTTL(ttl))
 		require.NoError(t, err)
 		releasedOrLate(t, warm)
-		first, err := holder.Acquire(t.Context(), "job")
+		first, err := holder.Acquire(t.Context(), "job", redlock.WithTTL(ttl))
 		require.NoError(t, err)
 
 		for _, p := range cable {
@@ -57,26 +58,26 @@ func overlapAfterRestarts(t *testing.T, opts ...redlock.Option) time.Duration {
 		}
 		restarts.Wait()
 
-		if first.Validity() > redlock.DefaultTTL/3 {
-			return overlapWith(t, first, veteran, open(c.Addrs()))
+		if first.Validity() > ttl/3 {
+			return overlapWith(t, first, ttl, veteran, open(c.Addrs()))
 		}
 		t.Log("the restarts took so long that the lock would end before a rival could get it")
 		for _, p := range cable {
 			p.Heal()
 		}
 	}
-	require.FailNow(t, "the machine is too busy to restart nodes within the default TTL")
+	require.FailNow(t, "the machine is too busy to restart nodes within a TTL")
 	return 0
 }
 
 // overlapWith lets all rivals wait for the lock, and returns the most that first had left at a grant.
-func overlapWith(t *testing.T, first *redlock.Lock, rivals ...*redlock.Locker) time.Duration {
+func overlapWith(t *testing.T, first *redlock.Lock, ttl time.Duration, rivals ...*redlock.Locker) time.Duration {
 	t.Helper()
 	overlaps := make([]time.Duration, len(rivals))
 	var wg sync.WaitGroup
 	for i, l := range rivals {
 		wg.Go(func() {
-			second, err := l.Acquire(t.Context(), "job")
+			second, err := l.Acquire(t.Context(), "job", redlock.WithTTL(ttl))
 			if assert.NoError(t, err, "a call without a limit waits out a pause") {
 				overlaps[i] = first.Validity()
 				_ = second.Release(t.Context()) // If it fails, the other rival waits for the TTL.

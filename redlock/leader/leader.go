@@ -98,8 +98,9 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 			pause = usualPause
 		}
 
-		err = cmp.Or(failed, err)
-		if err != nil {
+		// A standby is no news for a logger that the program has not chosen.
+		standsBy := set.Logger == config.DefaultLogger && errors.Is(err, redlock.ErrTaken)
+		if err = cmp.Or(failed, err); err != nil && !standsBy {
 			c.log(err)
 		}
 		select {
@@ -138,7 +139,7 @@ func (c *candidate) log(err error) {
 	logger := c.locker.Logger
 	if logger == config.DefaultLogger {
 		now := c.locker.Clock.Elapsed()
-		if now < c.quietUntil || errors.Is(err, redlock.ErrTaken) {
+		if now < c.quietUntil {
 			return
 		}
 		c.quietUntil = now + time.Minute

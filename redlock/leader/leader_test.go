@@ -311,6 +311,20 @@ func TestAHealthyStandbyWithoutALoggerIsSilent(t *testing.T) {
 }
 
 // It is not parallel, because it redirects the default logger.
+func TestALeaderWithoutALoggerReportsThatAnInnerLockIsHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		harness.RedirectDefaultLog(t, slog.NewTextHandler(&logged, nil))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		l := harness.NewLocker(t, harness.NewCluster(t, 1), harness.WithDefaultLogger())
+		require.NoError(t, leader.Run(ctx, l, harness.Job, func(context.Context, *redlock.Lock) error { return redlock.ErrTaken }))
+		synctest.Wait()
+		assert.Equal(t, 1, strings.Count(logged.String(), "not leading"))
+	})
+}
+
+// It is not parallel, because it redirects the default logger.
 func TestALogThatBlocksDelaysNeitherAnElectionNorShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		harness.BlockDefaultLog(t)
