@@ -32,11 +32,11 @@ const aboutFleet = `Each of %d clients stands for a process, and takes and relea
 default guard, and redsync on go-redis, in brackets, has none. CPU is a share of one core,
 summed over all servers of a row including Sentinels and replicas, and the time is the median of a lock with its release. TLS is version 1.3
 with an ECDSA certificate, followed by a login. The distant row has a tenth of the clients, behind a relay that delays each reply and dial.
-For rare locks over TLS, redsync's share is so small that the multiple varies from about 2 to 4 between runs.`
+For rare locks over TLS, redsync's share is so small that the multiple varies from about 2 to 5 between runs.`
 
 const (
-	fleetUser   = "fleet" // and its password
-	fleetAway   = 5 * time.Millisecond
+	fleetUser = "fleet" // and its password
+	fleetAway = 5 * time.Millisecond
 )
 
 // A site is a setup of servers, and the ways in which a process of either library connects to it.

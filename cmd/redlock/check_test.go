@@ -103,7 +103,7 @@ func TestCheckFindsACacheThatEvictsUnderTheDefaultGuard(t *testing.T) {
 	t.Parallel()
 	s, err := servers.For(t).Server("maxmemory 4mb", "maxmemory-policy volatile-lru")
 	require.NoError(t, err)
-	for _, key := range strings.Fields("a b c d e f g h i j k l m n o p q r s t") {
+	for key := range strings.FieldsSeq("a b c d e f g h i j k l m n o p q r s t") {
 		_, err = s.Do("SET", key, strings.Repeat("x", 300_000), "EX", 600)
 		require.NoError(t, err)
 	}

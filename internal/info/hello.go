@@ -1,10 +1,13 @@
 package info
 
-import "github.com/gomodule/redigo/redis"
-
-// SaysMiniredis reports whether a reply to HELLO 2 is that of miniredis.
+// SaysMiniredis reports whether a reply to HELLO 2, as redigo returns it, is that of miniredis.
 func SaysMiniredis(reply any, err error) bool {
-	fields, _ := redis.Values(reply, err)
-	first, _ := redis.StringMap(fields[:min(2, len(fields))], nil)
-	return first["server"] == "miniredis"
+	fields, _ := reply.([]any)
+	if err != nil || len(fields) < 2 {
+		return false
+	}
+
+	name, _ := fields[0].([]byte)
+	value, _ := fields[1].([]byte)
+	return string(name) == "server" && string(value) == "miniredis"
 }

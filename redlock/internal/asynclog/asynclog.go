@@ -103,6 +103,6 @@ func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (h handler) WithGroup(name string) slog.Handler { return handler{h.queue, h.to.WithGroup(name)} }
 
 func (h handler) Handle(_ context.Context, r slog.Record) error {
-	h.queue.add(line{h.to, r.Clone()})
+	h.queue.add(line{h.to, r.Clone()}) //nolint:contextcheck // The line is written after the call has ended.
 	return nil
 }
