@@ -25,7 +25,7 @@ func (p *Pool) explainNoHome(err error) error {
 	}
 
 	prefix := secret.WithoutAssignment(p.config.KeyPrefix)
-	advice := fmt.Sprintf("give the key prefix a hash tag: change it from %q to %q in all clients (see docs/setup.md#the-guard-on-a-cluster)",
+	advice := fmt.Sprintf("give the key prefix a hash tag: change it from %q to %q in all clients (see docs/failover-guard/setup.md#the-guard-on-a-cluster)",
 		prefix, slots.WithTag(prefix))
 
 	// The reason is not wrapped below, because a caller would wait for a moving slot without end.

@@ -55,7 +55,7 @@ func TestThePreviousListKeepsItsFindingsButGetsNoAdviceToStay(t *testing.T) {
 		for i, f := range leaving {
 			assert.NotRegexp(t, `With\w+Guard|noeviction|eviction (is )?off|appendonly|switching-to`, f.Fix, name)
 			if !servers[0].guarded() {
-				assert.NotContains(t, f.Fix, "changing-the-guard-or-the-ttl", name)
+				assert.NotContains(t, f.Fix, inSafeOrder, name)
 			}
 
 			f.Fix = staying[i].Fix

@@ -206,7 +206,7 @@ func hidesClock(e *survey.Entry, state MemberState) bool {
 }
 
 // toleratesSkew reports whether a lock keeps one holder if it expires early on a successor. With
-// several nodes, step 12 of docs/safety.md needs clocks that agree.
+// several nodes, step 12 of docs/internals/safety-argument.md needs clocks that agree.
 func (c *crew) toleratesSkew() bool { return c.guarded && !c.hasPeers }
 
 // hiddenAccidents returns the accidents whose verdict rests on what members have not shown. The findings
