@@ -41,7 +41,8 @@
 // changes. See [NewElector].
 //
 // A gocron.DurationJob counts from the start of each process, so instances start it at unrelated
-// times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector.
+// times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector. Give all
+// schedulers the same gocron.WithLocation, or a daily job runs once in each time zone.
 //
 // # Skipped runs
 //
