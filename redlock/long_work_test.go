@@ -27,21 +27,22 @@ func advisedForLongWork(t *testing.T) (work, ttl time.Duration) {
 // A rival can get the lock as soon as its validity is over, if the clocks drift as far as they may.
 func TestTheAdvisedTTLStaysValidThroughLongWorkInAnOutage(t *testing.T) {
 	work, advised := advisedForLongWork(t)
-	for ttl, covers := range map[time.Duration]bool{advised: true, work: false} {
+	validAtTheEnd := func(ttl time.Duration) (valid bool) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			l := plainLocker(t, c, c.Addrs())
-
-			var validAtTheEnd bool
 			_ = l.Do(t.Context(), "archive", func(_ context.Context, lock *redlock.Lock) error { // Its release fails in the outage.
 				each(c, upTo(3), (*redlocktest.Node).Stop)
 				time.Sleep(work)
-				validAtTheEnd = lock.Validity() > 0
+				valid = lock.Validity() > 0
 				return nil
 			}, redlock.WithTTL(ttl))
-			assert.Equal(t, covers, validAtTheEnd, "with a TTL of %v", ttl)
 		})
+		return valid
 	}
+
+	assert.True(t, validAtTheEnd(advised))
+	assert.False(t, validAtTheEnd(work), "a TTL as long as the work")
 }
 
 func TestTheAdvisedMinimumValidityRefusesATTLAsLongAsTheWork(t *testing.T) {
