@@ -124,6 +124,10 @@ type kubernetes struct {
 // newKubernetes runs the page's first command, and gives the shells the variables of a client.
 func newKubernetes(t *testing.T) *kubernetes {
 	t.Helper()
+	if _, err := exec.LookPath("openssl"); err != nil {
+		servers.SkipUnlessStrict(t, "openssl is not here")
+	}
+
 	testdata, err := filepath.Abs("testdata")
 	require.NoError(t, err)
 	k := &kubernetes{fleet: &fleet{recipe: readRecipe(t, manual.QuorumRecipe)}}
