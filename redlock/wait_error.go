@@ -15,6 +15,18 @@ import (
 
 // This file chooses the error at the end of a wait, by one rule. The pools say whether the nodes can
 // vote now. If they can, the error is the latest miss that held during the caller's own wait.
+//
+// The error can therefore be ErrTaken although the nodes would grant nothing:
+//
+//   - A majority hangs, and the Locker has not noticed yet. A waiter that sleeps behind a holder asks
+//     nothing, so it can miss a hang that began during its wait. A caller that is cancelled before
+//     any deadline hears of a hang only after the node timeout.
+//   - One node of three has refused the attempt, and another has failed. The attempt is then lost,
+//     and waits only 25 ms for the third.
+//   - A server pauses after a failover or an eviction, but still has the holder's key.
+//
+// The message says "is held by" only if a quorum has shown one holder or readers. Otherwise it says
+// "is held or wanted by".
 
 // gaveUp returns the miss of a caller whose wait has ended. own is that of its attempt, if that was cut short.
 func (w *wait) gaveUp(ctx context.Context, own *miss) *miss {

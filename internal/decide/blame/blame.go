@@ -3,6 +3,11 @@
 //
 // The nodes are to blame if too many of them cannot vote at present. Otherwise the caller gets the
 // latest failure that held during its own wait, which [News] keeps.
+//
+// When a caller's deadline passes, a server is overdue if it has owed the Locker a reply for four
+// round trips and 55 ms. The caller's own wait may have been shorter than that. A process that was
+// itself stalled for so long cannot always tell this from servers that hang, and on a machine without
+// any spare CPU, even the node timeout can pass.
 package blame
 
 import (

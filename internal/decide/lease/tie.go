@@ -14,6 +14,17 @@ import (
 // An attempt concedes only once it is [Lease.Blocked]. If it did so with votes in flight, its token
 // could still reach a quorum, and the highest rival would take it for a holder.
 //
+// The tie-break can end without a winner in these cases:
+//
+//   - The callers cannot agree on a rank, because they have different nodes, their names only
+//     overlap, or an adapter has chosen their tokens.
+//   - They see different votes. Either no majority of the nodes grants locks and replies to every
+//     caller, or a further node grants locks but replies to only some callers.
+//   - The winner gives up before its rivals have withdrawn. That can happen if round trips take more
+//     than 40 ms with the default node timeout, if a caller or node stalls for more than 50 ms, or
+//     if the TTL is below five node timeouts. A new Locker that has not yet noticed a hung node also
+//     keeps its keys for a node timeout.
+//
 // Exclusion does not depend on any of this: asking again is like an Acquire that arrives late.
 
 // These limit how often an attempt asks again.
