@@ -20,10 +20,16 @@ const (
 	busyHold          = 5 * time.Millisecond
 )
 
-const aboutBadServer = `A waiter queues behind each of %d holders, and one of three servers turns bad a second before they release, after
-about %s. The first two columns give the time from the beginning of a release until the waiter has the lock. Then %d clients lock one name
-in a loop, with holds of %s and without any. A share of 1 is fair. redsync is on rueidis, with fail-fast and its default retry delays.
-It gets more locks from a busy name where one client keeps winning while the others sleep.`
+const aboutBadServer = `This table shows how quickly a lock passes from one client to the next while one of three servers has crashed, hangs or is far away.
+redsync runs on rueidis, with fail-fast and its default retry delays.
+
+For the first two columns, %d locks are each held for about %s, and each has one waiter. The server goes bad a second before the
+locks are released. The columns give the median and the longest time from the start of a release until the waiter has the lock.
+
+For the other columns, %d clients then lock one name in a loop. They first hold the lock for %s each time ("with holds"), and then
+release it at once ("without"). "Shares" shows how evenly the clients got the lock in the first loop. It compares the least and the
+most successful client with the average, so 1 is fair. Where redsync gets more locks a second, that is because one client keeps
+winning while the others sleep.`
 
 // A serverFault makes the last server of a cluster bad.
 type serverFault struct {

@@ -16,9 +16,13 @@ import (
 
 const aboutContentionOnFive = "The clients are as above, but each lock is on five nodes."
 
-const aboutContention = `Each client acquires and releases the same lock in a loop. A client of redsync or redislock usually wins again at
-once, because the others sleep. A share of 1 is fair. Commands are those of all nodes, including those within scripts.
-The bold peer has the most acquisitions for its number of clients. redsync's rueidis clients have smaller buffers here, to save memory.`
+const aboutContention = `In this test, all clients acquire and release the same lock in a loop. With redsync or redislock, the client that has just released
+the lock usually gets it again at once, because the others are sleeping between their retries. Those libraries therefore show many
+acquisitions, but few changes of holder.
+
+"Commands each" counts the commands for one acquisition on all nodes, including those that scripts run. "Shares" compares the least
+and the most successful client with the average, so 1 is fair. For each number of clients, the peer with the most acquisitions is
+bold. To save memory, the rueidis clients of redsync have smaller buffers in this test.`
 
 // A contest is what became of many clients that competed for one lock, each as in a process of its own.
 type contest struct {

@@ -9,12 +9,18 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutDo = `These rows call Do with an empty function. *Pair* is TryAcquire and Release. The peers do less. None of them keeps
-a lock that a server has forgotten from getting a second holder, and only rueidislock renews its locks and cancels the work when one is lost.
+const aboutDo = `This table shows how long it takes to lock and release a free name. The column "go-redlock" calls ` + "`Do`" + ` with an empty function,
+and "go-redlock, pair" calls ` + "`TryAcquire`" + ` and then ` + "`Release`" + `.
 
-Each figure is the median of %d runs, with their range in brackets. The runs of a row are about a minute apart, and each has new clients.
-The first column is the time of Do as a multiple of the fastest peer's, so above 1, go-redlock is slower. The others are times in µs.
-The multiple compares the two round by round, so it can differ from the quotient of their median times.`
+The other libraries do less work than go-redlock. None of them prevents a second holder after a server has forgotten a lock. Only
+rueidislock renews its locks, and cancels the work when a lock is lost.
+
+The first column is the time of ` + "`Do`" + ` as a multiple of the time of the fastest peer, so a value above 1 means that go-redlock is
+slower. This multiple is calculated for each round, so it can differ from what you get by dividing the two median times. The other
+columns are times in µs.
+
+Each figure is the median of %d runs, with the lowest and highest result in brackets. The runs of a row are about a minute apart, and
+each run uses new clients.`
 
 // doRuns is how often each row of Do is measured. The README quotes these rows, and a single run can be a tenth off.
 const doRuns = 5

@@ -28,11 +28,16 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutFleet = `Each of %d clients stands for a process, and takes and releases a new name at the given interval, for %v. Ours have the
-default guard, and redsync on go-redis, in brackets, has none. CPU is a share of one core,
-summed over all servers of a row including Sentinels and replicas, and the time is the median of a lock with its release. TLS is version 1.3
-with an ECDSA certificate, followed by a login. The distant row has a tenth of the clients, behind a relay that delays each reply and dial.
-For rare locks over TLS, redsync's share is so small that the multiple varies from about 2 to 5 between runs.`
+const aboutFleet = `This table shows the load that many processes put on the servers. Each of %d clients stands for one process. It locks and releases a
+new name at the interval that the row gives, for %v in all. The figures are for go-redlock with its default guard. Those in brackets
+are for redsync on go-redis, which has no guard.
+
+"Servers' CPU" is a percentage of one core, summed over all servers of the row, including Sentinels and replicas. "× redsync" divides
+go-redlock's CPU figure by redsync's. In the rows with TLS and infrequent locks, redsync's figure is so small that this multiple
+varies from about 2 to 5 between runs. "A lock takes" is the median time to acquire and release a lock.
+
+The rows with TLS use version 1.3 with an ECDSA certificate, and each connection then logs in. The row with a distant server has only
+a tenth of the clients, which connect through a relay that delays each reply and each new connection.`
 
 const (
 	fleetUser = "fleet" // and its password

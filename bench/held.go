@@ -18,9 +18,12 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-const aboutHeld = `A process with GOMAXPROCS=1 holds and renews the locks, with a TTL of 10 s, and is watched for %v. redsync on rueidis has a
-goroutine for each lock, which extends it after each third of the TTL; their phases are random. Memory is the growth of the live heap and
-the stacks. CPU is a share of one core, summed over the nodes.`
+const aboutHeld = `This table shows what it costs to keep many locks held. One process with GOMAXPROCS=1 holds all the locks, which have a TTL of 10 s,
+and renews them for %v. Rows that name no library are for go-redlock. redsync runs on rueidis, with one goroutine for each lock.
+Each goroutine starts at a random time, and extends its lock after each third of the TTL.
+
+"Memory for each" is the growth of the live heap and the stacks, divided by the number of locks. CPU time is a percentage of one
+core, and that of the nodes is summed over all of them. "Kept" counts the locks that were still held at the end.`
 
 // holdVariable makes this program the holder. Its value is a [heldCase] in JSON.
 const holdVariable = "REDLOCK_BENCH_HOLD"

@@ -16,11 +16,12 @@ import (
 	"github.com/redis/rueidis/rueidislock"
 )
 
-const aboutRueidis = `rueidis pipelines the commands of all goroutines, as go-redlock does. It has one connection to each node
-(` + "`PipelineMultiplex: -1`" + `), which makes its batches largest, and its cache is off. Where the caller has the choice, it gets a
-context that cannot be cancelled, so that a lone caller reads its own reply.
-rueidislock needs the cache, and has ` + "`KeyMajority: 1` and `NoLoopTracking`" + `,
-as its README advises. Every release waits for the server's reply, though rueidislock does not report a failed one.`
+const aboutRueidis = `rueidis pipelines the commands of all goroutines, as go-redlock does. It is given one connection to each node
+(` + "`PipelineMultiplex: -1`" + `), because that makes its batches largest, and its client-side cache is off. Wherever the caller can choose
+the context, rueidis gets one that cannot be cancelled, which lets a lone caller read its own reply.
+
+rueidislock needs the client-side cache, so the cache is on for it. It has ` + "`KeyMajority: 1`" + ` and ` + "`NoLoopTracking`" + `, as its README
+advises. With every library, a release waits for the server's reply, although rueidislock does not report a release that has failed.`
 
 func rueidisOption(addrs ...string) rueidis.ClientOption {
 	return rueidis.ClientOption{

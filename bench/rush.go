@@ -25,10 +25,15 @@ const (
 	rushCycle = rushHold + 2*rushDistance
 )
 
-const aboutRush = `Requests for one name come to %d clients at random times. Each waits for up to %s, and then holds the lock for %s.
-The three servers are %s away, so the name has a capacity of at most %.0f holds a second. An outage is a call that ends with ` + "`ErrNoQuorum`" + `.
-Commands are those of all nodes, including those within scripts. redsync is on rueidis, with fail-fast and its default retry delays.
-Its wait is %d tries, because it gets fewer holds if a deadline ends its attempts.`
+const aboutRush = `This table shows what happens under overload, when more callers want a lock than it can serve. Requests for one name arrive at %d
+clients at random times. Each request waits for up to %s, and if it gets the lock, holds it for %s. The three servers are %s away,
+so the lock can serve at most %.0f requests a second, which is its *capacity*. The rows give the rate at which requests arrive.
+
+"Holds/s" counts the requests that got the lock. "Commands/s" counts the commands on all nodes, including those that scripts run.
+"Outages" counts the calls of go-redlock that ended with ` + "`ErrNoQuorum`" + `.
+
+redsync runs on rueidis, with fail-fast and its default retry delays. It is limited to %d attempts instead of a waiting time, because
+it gets the lock less often if a deadline cuts its attempts short.`
 
 // A rush is what has become of the requests for one name.
 type rush struct {

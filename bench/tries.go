@@ -12,8 +12,12 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/proxy"
 )
 
-const aboutTries = `In each of %d rounds, all callers try a free lock once, within 2 ms. Each is next to one node, and a millisecond from
-the others. A cell counts the rounds in which nobody got the lock, and gives the median time until the last try had returned.`
+const aboutTries = `If several callers try to take a free lock at the same moment, they can split the nodes' votes so that nobody gets it. In each of %d
+rounds, every caller makes one attempt, and all callers start within 2 ms. Each caller is next to one node, and a millisecond away
+from the others.
+
+A cell gives the number of rounds in which nobody got the lock. In brackets is the median time until the last caller of a round had
+its result.`
 
 func simultaneousTries(ctx context.Context, n *nodes, quick bool, _ logf) (t table, err error) {
 	rounds := 200
