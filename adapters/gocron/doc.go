@@ -1,5 +1,7 @@
-// Package redlockgocron lets gocron v2 run each job on one of many instances of your program.
-// A [Locker] takes a lock for each run. An [Elector] lets one instance run all jobs. Both renew their locks.
+// Package redlockgocron lets gocron v2 run each job on only one of the instances of your program.
+// It offers two ways to do that. With a [Locker], the instances compete for a lock each time a job
+// is due. With an [Elector], they elect a leader, which runs all jobs. Both renew their locks
+// automatically.
 //
 //	import redlockgocron "github.com/redquorum/go-redlock/adapters/gocron"
 //
@@ -14,78 +16,112 @@
 //
 // # gocron cannot stop a job whose lock is lost
 //
-// gocron asks for the lock before a run, and does not look at it again. If the lock or the
-// leadership is lost, as in a long outage of Redis, the job goes on, and another instance may start
-// it too. This package can only log that. [redlock.Locker.DoOnce] can stop the job: it
-// cancels the job's context. Where overlapping runs do harm, call DoOnce inside the job, and give
-// the scheduler neither a Locker nor an Elector.
+// gocron asks for the lock before it starts a job, and never checks the lock again. If the lock or
+// the leadership is lost during the run, as in a long outage of Redis, the job keeps running, and
+// another instance may start it too. This package can only log the loss.
+//
+// If overlapping runs would do harm, give the scheduler neither a Locker nor an Elector, and call
+// [redlock.Locker.DoOnce] inside the job instead. DoOnce cancels the job's context when the lock is
+// lost.
 //
 // # Choosing the minimum hold
 //
-// Instances never start a job at quite the same time. So a Locker keeps the lock for the minimum
-// hold after a run began, even if the run is over. Another instance skips the run when it sees that
-// lock on a quorum of nodes. After split votes or in an outage, it retries for half the minimum hold,
-// and for two seconds at most. After a longer run, the lock is kept for as long as that wait. Choose
-// a minimum hold that is
+// The instances never start a job at exactly the same time. If a short job freed its lock at once,
+// an instance that is slightly late would run the job again. A Locker therefore keeps the lock for
+// a minimum hold, counted from the start of the run, even if the run ends sooner. Other instances
+// skip the run when they find that lock on a quorum of nodes.
 //
-//   - longer than that wait plus the largest difference between the instances' start times. This
-//     includes their clocks, and the queue of gocron.WithLimitConcurrentJobs, where waiting for a
-//     lock occupies a slot. An instance that comes later repeats the run.
-//   - shorter than the job's interval. Otherwise runs are skipped, and a warning is logged. Jobs
-//     can have Lockers of their own, with gocron.WithDistributedJobLocker.
-//   - no longer than a guard that you have set, unless a Locker has [redlock.WithLongWindow]. The
-//     default guard allows any minimum hold. For an Elector, one above 10 s lengthens the guard's pause,
-//     and must be the same on all instances.
+// An instance may neither get the lock nor find it on a quorum, because of an outage, or because
+// several instances have each won only some of the nodes. It then retries for half the minimum
+// hold, but for at most two seconds. After a run that outlasts the minimum hold, the lock is kept
+// for this retry time as well.
+//
+// Choose a minimum hold that meets three conditions:
+//
+//   - It is longer than the retry time plus the largest difference between the instances' start
+//     times, because an instance that comes later repeats the run. For example, if the starts can
+//     be 10 s apart, choose more than 12 s. Allow for differences between the clocks, and for time
+//     in the queue of gocron.WithLimitConcurrentJobs, where a job also occupies a slot while it
+//     waits for its lock.
+//   - It is shorter than the job's interval. Otherwise the lock of one run makes the instances skip
+//     the next run, and a warning is logged. If your jobs need different minimum holds, give each
+//     job its own Locker with gocron.WithDistributedJobLocker.
+//   - If you have set an explicit guard, the minimum hold is no longer than that guard. A Locker
+//     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
+//     hold.
 //
 // An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
-// changes. See [NewElector].
+// changes (see [NewElector]). If you give an Elector a minimum hold above 10 s, it lengthens the
+// pause of the default guard, and must be the same on all instances.
 //
-// A gocron.DurationJob counts from the start of each process, so instances start it at unrelated
-// times. Use a gocron.CronJob, align the start with gocron.WithStartAt, or use an Elector. Give all
-// schedulers the same gocron.WithLocation, or a daily job runs once in each time zone.
+// # Scheduling the same times on all instances
+//
+// A Locker relies on each job being due at about the same time on all instances. That is not true
+// of a gocron.DurationJob, whose interval counts from the start of each process. Use a
+// gocron.CronJob instead, align the start times with gocron.WithStartAt, or use an Elector.
+//
+// Give all schedulers the same gocron.WithLocation. Otherwise a daily job runs once in each time
+// zone.
 //
 // # Skipped runs
 //
-// gocron skips a run after any error, and logs nothing. If a quorum shows another instance's lock,
-// the error is [redlock.ErrTaken]. Any other error, usually [redlock.ErrNoQuorum], means that
-// perhaps no instance runs the job, and this package logs it at level Error (see [WithLogger]).
-// With a Locker, the job's gocron.AfterLockError listener gets both kinds. A skipped run is not
-// repeated.
+// Whenever a Locker or an Elector returns an error, gocron skips the run. It logs nothing, and does
+// not make up for the run later. There are two kinds of error, and with a Locker, the job's
+// gocron.AfterLockError listener receives both:
 //
-// A run that hangs, is slow or was delayed by a pause keeps the next ones out, and their error is
-// ErrTaken too. An instance that has met that run at least a minimum hold earlier logs a warning to
-// the [redlock.WithLogger] of its redlock.Locker.
+//   - [redlock.ErrTaken] is the normal case. It means that a quorum of nodes has the lock of
+//     another instance.
+//   - Any other error, usually [redlock.ErrNoQuorum], means that the job may not be running on any
+//     instance. This package logs such errors at level Error (see [WithLogger]).
 //
-// If most servers have started within one minimum hold, they may have forgotten a run. A Locker then skips
-// the job with an error, unless it has [redlock.WithLongWindow].
+// ErrTaken can also mean that an earlier run still holds the lock, because it hangs, is slow, or
+// was delayed by the pause of a guard. An instance logs a warning about this if it already saw the
+// same run at least one minimum hold earlier. That warning goes to the logger of the redlock.Locker
+// (see [redlock.WithLogger]).
 //
-// While a guard pauses new locks for another reason, a Locker waits, so the job runs late. One that is due during the
-// failover delay can run twice, once with each master. An Elector does not wait: if no instance leads,
-// the runs during the pause are skipped and logged.
+// # Restarts and failovers of Redis
 //
-// When a leader steps down, it keeps its lock until the minimum hold after its last run is over,
-// and a follower takes over a few round trips later. Until then the followers return ErrTaken, and
-// nobody runs jobs. The new leader logs a warning if it skipped a job within half the minimum hold
-// before it won, since its predecessor cannot have run that job. It also warns of a job that was due
-// while the lock of a crashed leader ran out.
+// A server that has restarted may have forgotten that a job has already run. If most servers have
+// started within the last minimum hold, a Locker therefore skips the job with an error. To run the
+// job anyway, at the risk of repeating it, use [redlock.WithLongWindow].
+//
+// If a guard pauses new locks for another reason, a Locker waits for the end of the pause, and the
+// job runs late. An Elector does not wait. If there is no leader, the runs that are due during the
+// pause are skipped and logged.
+//
+// Just after a failover, some instances may still reach the old master while others reach the new
+// one (see [redlock.WithFailoverDelay]). A job that is due in that time can run twice, once with
+// each master.
+//
+// # When the leader changes
+//
+// When an Elector's leader steps down, it keeps its lock until the minimum hold of its last run is
+// over. Another instance takes over a few round trips later. Until then, the other instances get
+// ErrTaken, and no instance runs jobs.
+//
+// The new leader logs a warning if it skipped a job within the last half of a minimum hold before
+// it won, because the old leader cannot have run that job. If the old leader crashed, the new one
+// also warns of a job that was due while the old lock had yet to expire.
 //
 // # Keys
 //
-// The key of a job is the [redlock.WithKeyPrefix] of the redlock.Locker, followed by the job's
-// name. Give each job a name of its own with gocron.WithName. The default is the name of its Go
-// function, which other jobs and programs may share, and which changes when the code moves.
+// The Redis key of a job is the key prefix of the redlock.Locker (see [redlock.WithKeyPrefix]),
+// followed by the job's name. Give each job a unique name with gocron.WithName. By default, gocron
+// names a job after its Go function. Other jobs and programs may share that name, and it changes
+// when you move the code.
 //
 // # Migrating from gocron-redis-lock
 //
-// gocron-redis-lock takes a redsync mutex that is named after the job. Give [redlock.New] the same
-// Redis and database as its only node, and keep the keys as they are: if you have given it a key
-// prefix, pass the same one to [redlock.WithKeyPrefix], and otherwise add none. Then old
-// and new instances exclude each other, and you can replace them one at a time.
+// gocron-redis-lock takes a redsync mutex that is named after the job. If a Locker uses the same
+// keys, old and new instances exclude each other, and you can replace them one at a time. To get
+// the same keys, give [redlock.New] the same Redis server and database as its only node. If you
+// gave gocron-redis-lock a key prefix, pass that prefix to [redlock.WithKeyPrefix]. Otherwise do
+// not add one.
 //
-// A new instance that meets an old one's lock skips the job with a logged error, since it cannot tell that
-// key from other data.
+// Until the last old instance is gone, an instance can repeat a run that has just ended, because
+// the old instances have no minimum hold and ignore the guards. Also expect errors in the log: a
+// new instance cannot tell an old instance's lock from other data, so it logs an error when it
+// skips the job.
 //
-// The old instances have no minimum hold and ignore the guards. So until the last one is gone, an
-// instance can repeat a run that has just ended. An Elector uses another key, and does not exclude
-// instances that lock each job.
+// An Elector uses a different key, so it does not exclude instances that take a lock for each job.
 package redlockgocron

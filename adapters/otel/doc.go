@@ -1,7 +1,9 @@
-// Package redlockotel reports what a [redlock.Locker] does to OpenTelemetry, as spans and metrics.
-// A Locker has connections of its own, so the instrumentation of a go-redis client does not see it.
+// Package redlockotel reports the activity of a [redlock.Locker] to OpenTelemetry, as spans and
+// metrics. Instrumenting a go-redis client does not show that activity, because a Locker has its
+// own connections.
 //
-// Make an [Observer] for each Locker. It uses the global providers, unless options name others:
+// Create one [Observer] for each Locker. It uses the global providers, unless you pass others as
+// options:
 //
 //	import redlockotel "github.com/redquorum/go-redlock/adapters/otel"
 //
@@ -13,30 +15,36 @@
 //	defer locker.Close()
 //	observer.Track(locker)
 //
-// To use it beside another observer, such as that of adapters/prometheus, pass
-// [redlock.WithObserver] once for each. If both report to Prometheus, see the last section.
+// A Locker can have several observers: pass [redlock.WithObserver] once for each. If you also use
+// adapters/prometheus, and both packages report to Prometheus, read "Beside adapters/prometheus"
+// below.
 //
 // # Spans
 //
-// A lock has two spans. Both are children of the span in the context that was passed to Do, Acquire
-// or a similar method. If that context has no span, there are none.
+// Each lock produces the two spans below. Both are children of the span in the context that you
+// passed to Do, Acquire or a similar method. If that context has no span, no spans are recorded.
 //
 //	redlock.wait   from the call until the lock was acquired, or the call failed
 //	redlock.hold   from then until the lock was released or lost, or the Locker was closed
 //
-// Each span is recorded when it is over, with its true start time. So none stays open, and the
-// spans of the work under a lock are siblings of redlock.hold, not its children.
+// The Observer creates each span only when it is over, and backdates it to its true start. As a
+// result, no span is ever left open. It also means that the spans of your work under the lock are
+// siblings of redlock.hold, and not its children.
 //
-// Their attributes are redlock.locker, redlock.names, redlock.shared and redlock.result, and where
-// they apply redlock.fencing_token and redlock.reason. Results and reasons are those of the metrics.
-// The results no_quorum, lost and error set the status Error, and are repeated in the attribute
-// error.type. The names of locks are recorded in full. Tokens, passwords and the texts of errors
-// never are.
+// The spans have the attributes redlock.locker, redlock.names, redlock.shared and redlock.result.
+// Where they apply, they also have redlock.fencing_token and redlock.reason. The result and the
+// reason take the same values as in the table of metrics below. If the result is no_quorum, lost or
+// error, the span has the status Error, and the attribute error.type repeats the result.
+//
+// Spans contain the full names of locks. They never contain a lock's secret token, a password or
+// the text of an error.
 //
 // # Metrics
 //
-// All metrics have the attribute redlock.locker. The table leaves out the prefix "redlock." of the
-// other attributes. The attribute name exists only with [WithNames]. Times are in seconds.
+// The table lists each metric with its attributes in braces. Each of these attributes has the
+// prefix "redlock.", so that "result" stands for redlock.result. In addition, all metrics have the
+// attribute redlock.locker. The attribute redlock.name is present only if you use [WithNames].
+// Times are in seconds.
 //
 //	redlock.acquisitions{name,shared,result}   calls that acquire a lock: acquired, taken, no_quorum, canceled, lost, closed, error
 //	redlock.wait.duration{name}                how long these calls took, with any result
@@ -54,22 +62,27 @@
 //	redlock.node.quarantined{node}             1 if a guard keeps the node from granting locks
 //	redlock.nodes.differ                       refusals by a holder that has another number of nodes: a lock can have two holders
 //
-// If the result is no_quorum, lost or error, the three histograms whose names end in "duration" also
-// have it as the attribute error.type.
+// The three histograms whose names end in "duration" also have the attribute error.type if the
+// operation's result is no_quorum, lost or error. Its value is that result.
 //
 // # Beside adapters/prometheus
 //
-// These metrics follow those of adapters/prometheus. That package also has the quorum margin and the
-// causes of node errors, and its dashboard and alerts need its own metrics.
+// This package's metrics are modelled on those of adapters/prometheus. Only that package reports
+// the causes of node errors and the quorum margin, which is how many more nodes can fail. Its
+// dashboard and alerts need its own metrics.
 //
-// An export to Prometheus gives most metrics the same name in both packages: redlock.acquisitions
-// becomes redlock_acquisitions_total. If both observe one Locker, a sum over such a name counts each
-// event twice, also in that dashboard, and some alerts fire twice. So take only the spans from here:
+// When you export this package's metrics to Prometheus, most of them get the same names as those of
+// adapters/prometheus. For example, redlock.acquisitions becomes redlock_acquisitions_total. If
+// both packages observe the same Locker, a sum over such a metric counts each event twice. The
+// dashboard then counts twice too, and some alerts fire twice. To avoid that, turn this package's
+// metrics off, and use only its spans:
 //
 //	import "go.opentelemetry.io/otel/metric/noop"
 //
 //	observer, err := redlockotel.New("orders", redlockotel.WithMeterProvider(noop.NewMeterProvider()))
 //
-// To keep both sets of metrics, give the exporter a namespace, which it puts before each name. In a
-// query, the label redlock_locker marks the series of this package, and locker those of the other.
+// If you want both sets of metrics, give OpenTelemetry's Prometheus exporter a namespace, which it
+// puts in front of each name. A query can also tell the two apart by their labels: the series of
+// this package have the label redlock_locker, and those of adapters/prometheus have the label
+// locker.
 package redlockotel

@@ -1,14 +1,17 @@
-// Package leader makes one of several processes the leader. If it ends, is paused or is cut off,
-// another one takes over.
+// Package leader elects one of several processes as the leader. If the leader exits, is suspended
+// or loses its connection to Redis, another process takes over. Every process calls [Run] with the
+// same name:
 //
 //	err := leader.Run(ctx, locker, "scheduler", func(ctx context.Context, term *redlock.Lock) error {
 //		return schedule(ctx) // ctx ends with the term
 //	})
 //
-// The leader is the holder of an ordinary lock. So package redlock/admin says who leads
-// ([github.com/redquorum/go-redlock/redlock/admin.Admin.Inspect]) and reports changes
-// ([github.com/redquorum/go-redlock/redlock/admin.Admin.Watch], see the example). The observer of
-// the Locker gets the beginning and the end of each term, for metrics.
+// The leader is the holder of an ordinary lock, and its term is the time for which it holds that
+// lock. You can therefore use the tools for locks:
+// [github.com/redquorum/go-redlock/redlock/admin.Admin.Inspect] tells you who leads, and
+// [github.com/redquorum/go-redlock/redlock/admin.Admin.Watch] reports each change of leader, as the
+// example shows. For metrics, the observer of the Locker receives the beginning and the end of each
+// term.
 package leader
 
 import (
@@ -31,33 +34,43 @@ const (
 	longestPause = time.Minute
 )
 
-// Run competes for the lock on name until ctx ends, and calls lead whenever it has the lock. It competes
-// again when lead has returned, and after lost locks, outages of the nodes and pauses of this process. It
-// never calls lead before the last call has returned.
+// Run competes for the lock on name until ctx ends, and calls lead each time this process wins the
+// lock and so becomes the leader. Run competes again after lead has returned, and also after a lost
+// lock, an outage of the nodes or a suspension of this process. It never calls lead while an
+// earlier call is still running.
 //
-// The context of lead ends when the term does. Then lead must return, because another process may lead
-// already. Where a late write does harm, let the resource refuse old numbers: term.FencingToken is larger
-// than that of every earlier leader. See [redlock.WithFencing].
+// The context passed to lead is cancelled when this process stops being the leader. lead must then
+// return, because another process may already be leading. If a late write by a former leader would
+// do harm, send term.FencingToken with each write, and have the database refuse outdated numbers.
+// Each leader's number is larger than those of all earlier leaders. See [redlock.WithFencing].
 //
-// When ctx ends, Run waits until lead has returned, releases the lock, and returns nil. The next leader
-// takes over at once. When a leader crashes, nobody leads until the TTL is over ([redlock.WithTTL]).
+// When ctx ends, Run waits for lead to return, releases the lock, and returns nil. Another process
+// then takes over at once. If the leader crashes instead, there is no leader until its lock has
+// expired (see [redlock.WithTTL]). If lead hangs, its process remains the leader, unless you limit
+// the length of a term with [redlock.WithMaxHold].
 //
-// Run pauses for a second between two terms. If lead returns an error within the first minute of a term, the
-// pause doubles each time, up to a minute. Errors that lead returns while it leads, and failures to get the lock, go to
-// the log ([redlock.WithLogger]). If lead hangs, the term goes on; [redlock.WithMaxHold] limits it.
+// # Errors and retries
 //
-// If the Locker has no logger, [log/slog.Default] gets one such line a minute at most, and none for
-// a lock that another candidate holds.
+// After each term, Run waits one second before it competes again. An error from lead does not end
+// Run, but makes it back off: each time lead fails within the first minute of a term, the delay
+// doubles, up to one minute.
 //
-// A logger that blocks does not keep Run from competing. While one line is being written, Run drops
-// further ones. Before it returns, it waits for the line that is being written.
+// Run keeps trying even after a permanent failure, such as a missing permission, because somebody
+// may correct the problem on the nodes. If ctx ends and Run has never been the leader or seen
+// another candidate, it returns that failure instead of nil.
 //
-// Run also keeps trying after a permanent failure, such as a missing permission,
-// because it may be corrected on the nodes. If ctx ends and Run has neither led nor seen another
-// candidate, it returns that failure instead of nil.
+// Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
+// [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
 //
-// Run returns [redlock.ErrConfig] if the name or an option makes no sense, and [redlock.ErrClosed]
-// after [redlock.Locker.Shutdown] or Close.
+// # Logging
+//
+// Run logs its failures to get the lock, and the errors that lead returns during its term, to the
+// Locker's logger (see [redlock.WithLogger]). If the Locker has no logger, Run uses
+// [log/slog.Default]. It then writes at most one line a minute, and does not report that another
+// candidate holds the lock.
+//
+// A logger that blocks does not keep Run from competing, because Run drops new lines while an
+// earlier one is still being written. However, Run waits for that earlier line before it returns.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)

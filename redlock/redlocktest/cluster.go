@@ -8,35 +8,40 @@ import (
 	"time"
 )
 
-// TB is what [Start] and [StartPiped] need of a [testing.TB]. It is an
-// interface of this package so that a program that uses [New] does not link
-// the testing package.
+// TB is the part of [testing.TB] that [Start] and [StartPiped] use, so you can pass them a
+// *testing.T or a *testing.B. This package declares its own interface so that programs that call
+// [New] do not have to link the testing package.
 type TB interface {
 	Helper() // all three as in testing.TB
 	Cleanup(func())
 	Fatalf(format string, args ...any)
 }
 
-// A Cluster is a number of independent nodes.
+// A Cluster is a set of independent Redis nodes that run inside this process. Despite its name, it
+// is not a Redis Cluster. Create one with [Start], [StartPiped] or [New].
 type Cluster struct {
 	nodes   []*Node
 	numeric []string // the result of NumericAddrs
 	byAddr  map[string]*Node
 }
 
-// Start starts n nodes that listen on loopback TCP ports, and closes them when
-// the test ends. For a deferred search for goroutines, that is too late: close Locker and cluster before.
+// Start starts n nodes that listen on loopback TCP ports, and closes them when the test ends.
 //
-// Parallel tests that stop nodes should use [StartPiped]. The port of a stopped node can go to another cluster.
+// Parallel tests that stop nodes should use [StartPiped] instead, because another test's cluster
+// can take over the port of a stopped node.
+//
+// If the test defers a check for leaked goroutines, that check runs before the nodes are closed. In
+// such a test, close the Locker and the cluster yourself before the check.
 func Start(tb TB, n int) *Cluster {
 	tb.Helper()
 	return start(tb, n, false)
 }
 
-// StartPiped starts n nodes that can be reached through [Cluster.Dial] only,
-// over connections in memory, and closes them when the test ends. It needs no
-// network. For use in a [testing/synctest] bubble it must be called inside the
-// bubble, with the bubble's T.
+// StartPiped starts n nodes that need no network, and closes them when the test ends. Their
+// connections are in memory, so clients can reach them only through [Cluster.Dial].
+//
+// To use the nodes in a [testing/synctest] bubble, call StartPiped inside the bubble, and pass it
+// the bubble's T.
 func StartPiped(tb TB, n int) *Cluster {
 	tb.Helper()
 	return start(tb, n, true)
@@ -53,8 +58,8 @@ func start(tb TB, n int, piped bool) *Cluster {
 	return c
 }
 
-// New starts n nodes that listen on loopback TCP ports, for programs that are
-// not tests. The caller closes the cluster.
+// New starts n nodes that listen on loopback TCP ports. It is like [Start], but for programs that
+// are not tests. The caller must call [Cluster.Close] when it is done with the nodes.
 func New(n int) (*Cluster, error) {
 	return newCluster(n, false)
 }
@@ -103,9 +108,9 @@ func numericAddr(i int) string {
 	return fmt.Sprintf("192.0.2.%d:%d", 1+i%hosts, 6379+i/hosts)
 }
 
-// Addrs returns the nodes' addresses, in the order of the nodes:
-// "127.0.0.1:port" or, for a piped cluster, "node1.redlocktest:6379" and so on.
-// For a go-redis client, use [Cluster.NumericAddrs].
+// Addrs returns the addresses of the nodes, in the order of the nodes. They have the form
+// "127.0.0.1:port", or "node1.redlocktest:6379" if the cluster comes from [StartPiped]. For a
+// go-redis client, use [Cluster.NumericAddrs] instead.
 func (c *Cluster) Addrs() []string {
 	addrs := make([]string, len(c.nodes))
 	for i, n := range c.nodes {
@@ -114,17 +119,19 @@ func (c *Cluster) Addrs() []string {
 	return addrs
 }
 
-// NumericAddrs is like [Cluster.Addrs], but returns no host names. For a piped cluster it returns
-// "192.0.2.1:6379" and so on, which only [Cluster.Dial] can reach.
+// NumericAddrs is like [Cluster.Addrs], but always returns IP addresses instead of host names. For
+// a cluster from [StartPiped], these are "192.0.2.1:6379" and so on, and only [Cluster.Dial] can
+// reach them.
 //
-// Use it for a client that looks up its host even though it has a dialer, as go-redis does. Such
-// a lookup asks the system's resolver, and can crash a program that has several synctest bubbles.
+// Use these addresses for a client such as go-redis, which looks up a host name even if it has a
+// dialer. The lookup goes to the system's resolver, and can crash a program that has several
+// synctest bubbles.
 func (c *Cluster) NumericAddrs() []string { return slices.Clone(c.numeric) }
 
 // Len returns the number of nodes.
 func (c *Cluster) Len() int { return len(c.nodes) }
 
-// Node returns the i-th node, counted from 0. It panics when there is none.
+// Node returns the node with index i, counting from 0. It panics if i is out of range.
 func (c *Cluster) Node(i int) *Node {
 	if i < 0 || i >= len(c.nodes) {
 		panic(fmt.Sprintf("redlocktest: no node %d in a cluster of %d", i, len(c.nodes)))
@@ -132,9 +139,9 @@ func (c *Cluster) Node(i int) *Node {
 	return c.nodes[i]
 }
 
-// Dial connects to the node of this cluster that has the address addr, which is one of
-// [Cluster.Addrs] or [Cluster.NumericAddrs]. It fits redis.DialContextFunc of redigo. The network
-// matters only to a cluster that listens on TCP.
+// Dial connects to the node at addr, which must be one of [Cluster.Addrs] or
+// [Cluster.NumericAddrs]. You can pass the method to [redlock.WithDialer], or to redigo's
+// redis.DialContextFunc. The argument network matters only if the nodes listen on TCP.
 func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	n, ok := c.byAddr[addr]
 	if !ok {
@@ -143,19 +150,23 @@ func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return n.dial(ctx, network)
 }
 
-// Close stops all nodes for good and waits until their goroutines have ended.
-// Their data can still be looked at. Close is idempotent.
+// Close stops all nodes permanently, and waits until their goroutines have ended. You can still
+// read their data afterwards, for example with [Node.Get]. It is safe to call Close more than once.
 func (c *Cluster) Close() {
 	for _, n := range c.nodes {
 		n.close()
 	}
 }
 
-// Holders returns the values that the string key has on the nodes at this
-// moment, each with the number of nodes that hold it. A release returns when a quorum has replied, so the other nodes may
-// still have the lock: in a synctest bubble, call synctest.Wait first. It reads one node after the
-// other; in a synctest bubble no time passes meanwhile. Nodes that are stopped or
-// hang count, too: their keys come back.
+// Holders reports who holds a lock at this moment. It reads the string key on every node, and
+// returns a map from each value that it finds to the number of nodes that have this value. Stopped
+// and hung nodes count too, because they still have their keys when they come back.
+//
+// A release returns as soon as a quorum has replied, so the remaining nodes may still have the key
+// just afterwards. In a synctest bubble, call synctest.Wait before Holders to let them catch up.
+//
+// Holders reads the nodes one after the other. In a synctest bubble, no time passes between the
+// reads.
 func (c *Cluster) Holders(key string) map[string]int {
 	holders := map[string]int{}
 	for _, n := range c.nodes {

@@ -15,8 +15,9 @@ type replicatedKey struct {
 	expires time.Time         // zero: never
 }
 
-// StopReplication makes the node's replica fall behind: the next [Node.FailOver] loses all writes
-// from now on. Calling it again changes nothing until then.
+// StopReplication imitates a replica that falls behind its master: the next [Node.FailOver] loses
+// everything that is written to the node from now on. Further calls before that failover have no
+// effect.
 func (n *Node) StopReplication() {
 	n.life <- struct{}{}
 	defer func() { <-n.life }()
@@ -54,9 +55,11 @@ func (n *Node) restore(key string, k replicatedKey) {
 	}
 }
 
-// FailOver kills the node's master, and promotes a replica at the same address. The new master has
-// been running for a day, so it does not look restarted. It has all data, unless
-// [Node.StopReplication] was called before. FailOver fails as [Node.Restart] does.
+// FailOver imitates a failover, in which the master is killed and a replica takes over at the same
+// address. The new master has all the data, unless you have called [Node.StopReplication] first. It
+// reports an uptime of one day, so it does not look like a restarted server.
+//
+// FailOver returns an error in the same cases as [Node.Restart].
 func (n *Node) FailOver() error {
 	n.life <- struct{}{}
 	defer func() { <-n.life }()

@@ -28,14 +28,15 @@ func (f *faults) fails(command string, inner bool) (text string, fails bool) {
 	return f.errText, named
 }
 
-// Hang makes the node stand still like a process that was sent SIGSTOP: it
-// accepts connections, and executes and answers nothing until [Node.Resume].
+// Hang freezes the node, as SIGSTOP freezes a process. The node still accepts connections, but does
+// not execute or answer commands until you call [Node.Resume]. A command that is already running
+// when Hang is called still finishes.
 //
-// What clients send meanwhile is executed then, even if the client has closed
-// its connection since; bytes that a server's kernel has received do not go
-// away. A command that is under way when Hang is called is still finished.
-// Hanging a node that hangs or is stopped does nothing, and a node that is
-// started does not hang.
+// After Resume, the node executes the commands that clients sent while it hung, even if those
+// clients have closed their connections since. A real server does the same, because its kernel has
+// already received the bytes.
+//
+// Hang has no effect on a node that is stopped or already hangs. A restart ends the hang.
 func (n *Node) Hang() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -44,7 +45,7 @@ func (n *Node) Hang() {
 	}
 }
 
-// Resume ends [Node.Hang]. It does nothing if the node does not hang.
+// Resume lets a node continue after [Node.Hang]. It does nothing if the node does not hang.
 func (n *Node) Resume() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,42 +55,44 @@ func (n *Node) Resume() {
 	}
 }
 
-// SetDelay makes every command that arrives from now on wait for d before it
-// is executed, like a slow network on the way to the node: commands that
-// arrive together are executed together, d later, and in order on each
-// connection. A client that closes its connection does not take back what it
-// has sent. 0 turns the delay off for commands that arrive afterwards.
+// SetDelay imitates a slow network on the way to the node. Every command that arrives from now on
+// is executed d later. A d of 0 turns the delay off for commands that arrive afterwards.
 //
-// Like all faults but [Node.Hang], it outlives a restart of the node.
+// The delays do not add up: commands that arrive together are executed together, and those of one
+// connection keep their order. A delayed command is executed even if its client has closed the
+// connection in the meantime.
+//
+// The delay stays in effect when the node restarts, as do all faults except [Node.Hang].
 func (n *Node) SetDelay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults.delay = d
 }
 
-// SetReplyDelay makes every answer, and every published message, that the node
-// gives from now on leave d later, like a slow network on the way back. The
-// commands are executed at once. 0 turns it off.
+// SetReplyDelay imitates a slow network on the way back from the node. From now on, the node
+// executes commands at once, but sends each reply and each published message d later. A d of 0
+// turns the delay off.
 func (n *Node) SetReplyDelay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults.replyDelay = d
 }
 
-// SetClock puts the node's wall clock off by d, as TIME shows it. Keys last as
-// long as before.
+// SetClock shifts the time that the node's TIME command reports by d. It does not change when keys
+// expire.
 func (n *Node) SetClock(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults.clock = d
 }
 
-// SetError makes the node answer the named commands, or all if none are named,
-// with the error msg, "OOM command not allowed" for instance, and not execute
-// them. It replaces what an earlier call has set; an empty msg ends it.
+// SetError makes the node reply to the named commands with the error msg, such as
+// "OOM command not allowed", instead of executing them. If you name no commands, every command that
+// a client sends fails. Each call replaces the previous setting, and an empty msg turns the errors
+// off.
 //
-// Commands that a Lua script calls are hit when they are named, and only then:
-// SetError("ERR no permission", "PUBLISH") lets a script run until it publishes.
+// A command that is called from inside a Lua script fails only if you name it. For example,
+// SetError("ERR no permission", "PUBLISH") lets a script run until it tries to publish.
 func (n *Node) SetError(msg string, commands ...string) {
 	named := make(map[string]struct{}, len(commands))
 	for _, c := range commands {
@@ -101,22 +104,21 @@ func (n *Node) SetError(msg string, commands ...string) {
 	n.faults.errText, n.faults.errCommands = msg, named
 }
 
-// DropReplies makes the node execute commands without an answer, as when the
-// network loses packets in one direction only.
+// DropReplies(true) makes the node execute commands without replying, as if the network lost
+// packets in one direction only.
 //
-// A connection that has lost an answer stays mute after DropReplies(false),
-// too: a later answer would be taken for the lost one, and TCP never leaves
-// out a part of what it carries. New connections, and those that lost nothing,
-// work again.
+// After DropReplies(false), the node replies again on new connections, and on those that have lost
+// no reply. A connection that has lost a reply stays silent, because TCP never skips part of a
+// stream, and the client would mistake a later reply for the lost one.
 func (n *Node) DropReplies(on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults.dropReplies = on
 }
 
-// DropConnections closes all connections, those of subscribers included, as
-// CLIENT KILL does. What they had sent and the node has not executed yet is
-// forgotten. The node goes on accepting new ones.
+// DropConnections closes all of the node's connections, including those of subscribers, as CLIENT
+// KILL does. Commands that the node has received but not yet executed are discarded. The node keeps
+// accepting new connections.
 func (n *Node) DropConnections() {
 	n.mu.Lock()
 	var clients []*client

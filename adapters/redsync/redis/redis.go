@@ -1,6 +1,7 @@
-// Package redis is what [github.com/redquorum/go-redlock/adapters/redsync] wants
-// of a node: the interfaces of redsync's package of this name, and a way to
-// reach the node by this module's own means.
+// Package redis defines the interfaces through which
+// [github.com/redquorum/go-redlock/adapters/redsync] reaches a Redis server. It replaces redsync's
+// package of the same name. The interfaces are those of redsync, except that [Pool] has one more
+// method, which lets the locks open connections of their own.
 package redis
 
 import (

@@ -1,6 +1,6 @@
-// Package redigo makes the nodes of
-// [github.com/redquorum/go-redlock/adapters/redsync] of redigo pools, as redsync's
-// package of this name does.
+// Package redigo lets [github.com/redquorum/go-redlock/adapters/redsync] use redigo pools. It
+// replaces redsync's package of the same name: call [NewPool] for each redigo pool, and pass the
+// results to redsync.New.
 package redigo
 
 import (

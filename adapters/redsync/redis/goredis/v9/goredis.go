@@ -1,6 +1,6 @@
-// Package goredis makes the nodes of
-// [github.com/redquorum/go-redlock/adapters/redsync] of go-redis clients, as redsync's
-// package of this name does.
+// Package goredis lets [github.com/redquorum/go-redlock/adapters/redsync] use go-redis v9 clients.
+// It replaces redsync's package of the same name: call [NewPool] for each client, and pass the
+// results to redsync.New.
 package goredis
 
 import (
