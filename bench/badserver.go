@@ -28,8 +28,8 @@ locks are released. The columns give the median and the longest time from the st
 
 For the other columns, %d clients then lock one name in a loop. They first hold the lock for %s each time ("with holds"), and then
 release it at once ("without"). "Shares" shows how evenly the clients got the lock in the first loop. It compares the least and the
-most successful client with the average, so 1 is fair. Where redsync gets more locks a second, that is because one client keeps
-winning while the others sleep.`
+most successful client with the average, so 1 is fair. redsync gets more locks a second where one client keeps winning while the
+others sleep.`
 
 // A serverFault makes the last server of a cluster bad.
 type serverFault struct {

@@ -257,7 +257,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 	}
 	return []string{
 		"# Benchmarks", "",
-		`Up to "Where the time goes", this page is the output of ` + how + ", which compares go-redlock with other lock libraries for Go.",
+		`Up to "Where the time goes", this page is the output of ` + how + ". It compares go-redlock with other lock libraries for Go.",
 		"[The benchmark program](../bench) can also measure clusters, fencing, distant nodes, the hand-over of a lock to a waiter, and etcd.",
 		"To print all of its results, run `make bench BENCHFLAGS='-rows .'`.", "",
 		"The figures were measured on this date, machine and software:", "",
@@ -276,7 +276,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"most ratios by up to a fifth.", "",
 		"The garbage collector runs after every 4 MB of allocations, as it does in a small program. With a larger heap, go-redlock gains about",
 		"a tenth relative to the peers in the rows with 64 goroutines.", "",
-		fmt.Sprintf(`All Redis clients have a timeout of %s, and all locks have a TTL of %s. A column such as "redsync, redigo" names a lock library`,
+		fmt.Sprintf(`The Redis clients have a timeout of %s, and the locks have a TTL of %s. A column such as "redsync, redigo" names a lock library`,
 			nodeTimeout, lockTTL),
 		fmt.Sprintf("and the Redis client on which it runs. The pools of redigo keep up to %d idle connections. With *fail-fast*, redsync returns as",
 			idleConns),

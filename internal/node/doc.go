@@ -20,8 +20,12 @@
 // # Clusters
 //
 // A cluster is one vote, because a quorum across its shards would give two holders after a single
-// failover. Under the failover guard all locks share one slot, so that the marker moves with them.
-// Importing another slot then costs a pause, because the same rise of the epoch can win a lost slot back.
+// failover.
+//
+// Under the failover guard, a hash tag in the key prefix puts all locks and the marker into one slot,
+// so that the marker moves with them. Without a tag, the locks are spread over all masters, and each
+// master keeps a marker in one of its own slots; see homes.lua in package scripts. In both cases, a
+// master pauses if the import of a slot raises its epoch, because the same rise can win a lost slot back.
 //
 // Any plain address may turn out to be a member of a cluster, so its node begins as one. At first
 // use it asks all listed addresses, and waits half a node timeout for a majority. From then on, a
