@@ -83,7 +83,7 @@
 //
 // A server that has restarted may have forgotten that a job has already run. If most servers have
 // started within the last minimum hold, a Locker therefore skips the job with an error. To run the
-// job anyway, at the risk of repeating it, use [redlock.WithLongWindow].
+// job anyway, at the risk of repeating it, pass [redlock.WithLongWindow] to [WithLockOptions].
 //
 // If a guard pauses new locks for another reason, a Locker waits for the end of the pause, and the
 // job runs late. An Elector does not wait. If there is no leader, the runs that are due during the

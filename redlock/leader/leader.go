@@ -9,7 +9,7 @@
 // The leader is the holder of an ordinary lock, and its term is the time for which it holds that
 // lock. You can therefore use the tools for locks:
 // [github.com/redquorum/go-redlock/redlock/admin.Admin.Inspect] tells you who leads, and
-// [github.com/redquorum/go-redlock/redlock/admin.Admin.Watch] reports each change of leader, as the
+// [github.com/redquorum/go-redlock/redlock/admin.Admin.Watch] reports changes of leader, as the
 // example shows. For metrics, the observer of the Locker receives the beginning and the end of each
 // term.
 package leader
