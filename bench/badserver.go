@@ -27,9 +27,11 @@ For the first two columns, %d locks are each held for about %s, and each has one
 locks are released. The columns give the median and the longest time from the start of a release until the waiter has the lock.
 
 For the other columns, %d clients then lock one name in a loop. They first hold the lock for %s each time ("with holds"), and then
-release it at once ("without"). "Shares" shows how evenly the clients got the lock in the first loop. It compares the least and the
-most successful client with the average, so 1 is fair. redsync gets more locks a second where one client keeps winning while the
-others sleep.`
+release it at once ("without").
+
+"Shares" shows how evenly the clients got the lock in the loop with holds. It gives the acquisitions of the least and the most
+successful client as multiples of the average, so 1.00 – 1.00 is perfectly fair. Where redsync gets more locks a second, it does so
+because one client keeps winning while the others sleep.`
 
 // A serverFault makes the last server of a cluster bad.
 type serverFault struct {

@@ -20,9 +20,11 @@ const aboutContention = `In this test, all clients acquire and release the same 
 the lock usually gets it again at once, because the others are sleeping between their retries. Those libraries therefore show many
 acquisitions, but few changes of holder.
 
-"Commands each" counts the commands for one acquisition on all nodes, including those that scripts run. "Shares" compares the least
-and the most successful client with the average, so 1 is fair. For each number of clients, the peer with the most acquisitions is
-bold. To save memory, the rueidis clients of redsync have smaller buffers in this test.`
+To save memory, the rueidis clients of redsync have smaller buffers in this test.
+
+"Commands each" counts the commands for one acquisition on all nodes, including those that scripts run. "Shares" gives the
+acquisitions of the least and the most successful client as multiples of the average, so 1.00 – 1.00 is perfectly fair. For each
+number of clients, the peer with the most acquisitions is bold.`
 
 // A contest is what became of many clients that competed for one lock, each as in a process of its own.
 type contest struct {

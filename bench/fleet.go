@@ -36,7 +36,7 @@ are for redsync on go-redis, which has no guard.
 go-redlock's CPU figure by redsync's. In the rows with TLS and infrequent locks, redsync's figure is so small that this multiple
 varies from about 2 to 5 between runs. "A lock takes" is the median time to acquire and release a lock.
 
-The rows with TLS use version 1.3 with an ECDSA certificate, and each connection then logs in. The row with a distant server has only
+The rows with TLS use TLS 1.3 with an ECDSA certificate, and each connection also logs in. The row with a distant server has only
 a tenth of the clients, which connect through a relay that delays each reply and each new connection.`
 
 const (

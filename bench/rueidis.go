@@ -21,7 +21,7 @@ const aboutRueidis = `rueidis pipelines the commands of all goroutines, as go-re
 the context, rueidis gets one that cannot be cancelled, which lets a lone caller read its own reply.
 
 rueidislock needs the client-side cache, so the cache is on for it. It has ` + "`KeyMajority: 1`" + ` and ` + "`NoLoopTracking`" + `, as its README
-advises. With every library, a release waits for the server's reply, although rueidislock does not report a release that has failed.`
+advises. Its releases wait for the server's reply, as those of all the other libraries do, but do not report a failure.`
 
 func rueidisOption(addrs ...string) rueidis.ClientOption {
 	return rueidis.ClientOption{
