@@ -24,6 +24,7 @@ var (
 )
 
 // helloChannel is the channel to which a Sentinel subscribes on each server that it watches.
+// A count of its subscribers misses the Sentinels that are not connected at that moment.
 const helloChannel = "__sentinel__:hello"
 
 // A question is a command, and what to note of its reply.
