@@ -29,6 +29,10 @@
 // and a window of 16 calls or fewer excuses no stall after a slow round.
 //
 // Five seconds after its last cut, a window is at least as large as a new one.
+//
+// The window cannot take back calls that are in flight. If a busy node suddenly slows down,
+// renewals wait behind those calls, and locks are at risk once they take half a TTL. With the
+// default settings, that happens if a node is 300 ms away and can handle only a tenth of its load.
 package window
 
 import (
