@@ -14,6 +14,7 @@ import (
 
 // Unless the key prefix has a hash tag, the locks of a cluster are in all its slots. A proof of the failover
 // guard then holds for the slots that a majority names for this server, and the guard's keys are in one of them.
+// A master therefore pauses if it gives up the slot that has those keys.
 
 var errOtherSlot = errors.New("most of the cluster's members do not name this server as the owner of the lock's slot")
 

@@ -6,6 +6,8 @@
 // A poll of Sentinels or an election waits for two node timeouts, plus twice the time that its slowest
 // witness has last taken. A question that it leaves open goes on for 15 seconds, and keeps its
 // connection. So a slow witness costs one poll at most, and a frozen one only those that need its vote.
+// For example, a lock with a TTL of 10 s is kept if a minority of the witnesses is frozen and the
+// others take 0.8 s to reply.
 //
 // # Sentinels
 //
@@ -16,6 +18,10 @@
 // replaced after 20 seconds of use or 10 idle ones, and so follow addresses that have been pointed
 // at another group. While a Sentinel's master is down, or it knows too few peers, they are replaced
 // sooner, with backoff, because a service name may lead to a better informed Sentinel next time.
+//
+// SENTINEL RESET during a partition shrinks the group that a client sees, so two clients can find
+// different majorities. If the configured quorum is a majority of the group, that takes more than
+// two resets.
 //
 // # Clusters
 //
@@ -51,4 +57,6 @@
 // election, because its predecessor grants locks until then. Connections that no election has
 // needed for a minute are closed. When the elected master redirects a renewal with ASK, its election
 // also covers the server that receives the renewal.
+//
+// One election reads about 4 kB in a cluster of six members, and 60 kB in one of 30.
 package node
