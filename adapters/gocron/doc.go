@@ -31,17 +31,17 @@
 // a minimum hold, counted from the start of the run, even if the run ends sooner. Other instances
 // skip the run when they find that lock on a quorum of nodes.
 //
-// An instance may neither get the lock nor find it on a quorum, because of an outage, or because
-// several instances have each won only some of the nodes. It then retries for half the minimum
-// hold, but for at most two seconds. After a run that outlasts the minimum hold, the lock is kept
-// for this retry time as well.
+// Sometimes an instance can neither get the lock nor find it on a quorum. This happens in an
+// outage, or when several instances have each won only some of the nodes. The instance then retries
+// for half the minimum hold, but for at most two seconds. This is called the retry time. If a run
+// outlasts the minimum hold, its lock is kept for one retry time after the run has ended.
 //
 // Choose a minimum hold that meets three conditions:
 //
 //   - It is longer than the retry time plus the largest difference between the instances' start
 //     times, because an instance that comes later repeats the run. For example, if the starts can
-//     be 10 s apart, choose more than 12 s. Allow for differences between the clocks, and for time
-//     in the queue of gocron.WithLimitConcurrentJobs, where a job also occupies a slot while it
+//     be 10 s apart, choose more than 12 s. The starts differ if the clocks do, or if jobs wait in
+//     the queue of gocron.WithLimitConcurrentJobs. A job counts towards that limit even while it
 //     waits for its lock.
 //   - It is shorter than the job's interval. Otherwise the lock of one run makes the instances skip
 //     the next run, and a warning is logged. If your jobs need different minimum holds, give each
@@ -99,9 +99,12 @@
 // over. Another instance takes over a few round trips later. Until then, the other instances get
 // ErrTaken, and no instance runs jobs.
 //
-// The new leader logs a warning if it skipped a job within the last half of a minimum hold before
-// it won, because the old leader cannot have run that job. If the old leader crashed, the new one
-// also warns of a job that was due while the old lock had yet to expire.
+// A job that is due while the leader changes may run nowhere. The new leader logs a warning if it
+// had skipped a job in either of these periods, in which the old leader cannot have run it:
+//
+//   - the last half of a minimum hold before the new leader won, such as the last 15 s with a
+//     minimum hold of 30 s
+//   - the time between a crash of the old leader and the expiry of its lock
 //
 // # Keys
 //

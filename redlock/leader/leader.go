@@ -56,8 +56,8 @@ const (
 // doubles, up to one minute.
 //
 // Run keeps trying even after a permanent failure, such as a missing permission, because somebody
-// may correct the problem on the nodes. If ctx ends and Run has never been the leader or seen
-// another candidate, it returns that failure instead of nil.
+// may correct the problem on the nodes. When ctx ends, Run returns that failure instead of nil, but
+// only if it has never been the leader or seen another candidate.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
@@ -65,9 +65,10 @@ const (
 // # Logging
 //
 // Run logs its failures to get the lock, and the errors that lead returns during its term, to the
-// Locker's logger (see [redlock.WithLogger]). If the Locker has no logger, Run uses
-// [log/slog.Default]. It then writes at most one line a minute, and does not report that another
-// candidate holds the lock.
+// Locker's logger (see [redlock.WithLogger]).
+//
+// If you have not given the Locker a logger, Run uses [log/slog.Default] and logs less. It writes
+// at most one line a minute, and does not report that another candidate holds the lock.
 //
 // A logger that blocks does not keep Run from competing, because Run drops new lines while an
 // earlier one is still being written. However, Run waits for that earlier line before it returns.

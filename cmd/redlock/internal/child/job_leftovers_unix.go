@@ -12,6 +12,9 @@ import (
 const moment = time.Second
 
 // handleLeftovers applies the [Policy] to the descendants of a command that has just ended.
+//
+// If the command may have daemonised, the report of StopRest covers new orphans too. It can then
+// name a process that a worker's trap is just starting in the background.
 func (j *job) handleLeftovers() {
 	switch j.Policy {
 	case AwaitRest:
