@@ -30,8 +30,8 @@ For the other columns, %d clients then lock one name in a loop. They first hold 
 release it at once ("without").
 
 "Shares" shows how evenly the clients got the lock in the loop with holds. It gives the acquisitions of the least and the most
-successful client as multiples of the average, so 1.00 – 1.00 is perfectly fair. Where redsync gets more locks a second, it does so
-because one client keeps winning while the others sleep.`
+successful client as multiples of the average, so 1.00 – 1.00 is perfectly fair. redsync gets more locks a second in the cases
+where one client keeps winning while the others sleep.`
 
 // A serverFault makes the last server of a cluster bad.
 type serverFault struct {
