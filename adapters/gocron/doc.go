@@ -40,9 +40,9 @@
 //
 //   - It is longer than the retry time plus the largest difference between the instances' start
 //     times, because an instance that comes later repeats the run. For example, if the starts can
-//     be 10 s apart, choose more than 12 s. The starts differ if the clocks do, or if jobs wait in
-//     the queue of gocron.WithLimitConcurrentJobs. A job counts towards that limit even while it
-//     waits for its lock.
+//     be 10 s apart, choose more than 12 s. Allow for differences between the clocks, and for the
+//     time that jobs wait in the queue of gocron.WithLimitConcurrentJobs. A job counts towards that
+//     limit even while it waits for its lock.
 //   - It is shorter than the job's interval. Otherwise the lock of one run makes the instances skip
 //     the next run, and a warning is logged. If your jobs need different minimum holds, give each
 //     job its own Locker with gocron.WithDistributedJobLocker.
