@@ -104,7 +104,7 @@ func (n *Node) SetError(msg string, commands ...string) {
 	n.faults.errText, n.faults.errCommands = msg, named
 }
 
-// DropReplies(true) makes the node execute commands without replying, as if the network lost
+// DropReplies with true makes the node execute commands without replying, as if the network lost
 // packets in one direction only.
 //
 // After DropReplies(false), the node replies again on new connections, and on those that have lost
