@@ -368,6 +368,27 @@ func TestASlowNodeDoesNotProlongAnOutageOfTheOthers(t *testing.T) {
 	})
 }
 
+// During a move, the new node refuses the first attempt at 20 ms, and the previous one fails it at 30 ms.
+func TestALateFailureAfterARefusalShowsAnOutage(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 2)
+		l := deploy(c, []int{0}).from(t, deploy(c, []int{1})).locker(t)
+		awayBy(t, c, 20*ms, l)
+		c.Node(0).Set(job, "a stray key", time.Hour)
+		c.Node(1).SetReplyDelay(30 * ms)
+		c.Node(1).SetError("ERR no attempt succeeds")
+
+		wait(t.Context(), l, redlock.WithMaxWait(5*ms))
+		time.Sleep(ms)
+		each(c, upTo(2), func(n *redlocktest.Node) { n.SetReplyDelay(60 * ms) })
+		wait(t.Context(), l)
+
+		_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(35*ms))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
 // The head polls, and is cancelled during an attempt. The next head's replies take too long for the last caller.
 func TestALateRefusalConfirmsAHolder(t *testing.T) {
 	const ms = time.Millisecond

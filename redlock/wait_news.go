@@ -41,7 +41,8 @@ func (r *request) reportTo(n *news) {
 	r.reportLateLocked()
 }
 
-// reportLateLocked reports once, because the reply of one slow node would make old votes seem new.
+// reportLateLocked reports rivals and a lack of quorum once each, because the reply of one slow node
+// would make old votes seem new. During a move, one list can show rivals before the other fails.
 func (r *request) reportLateLocked() {
 	switch now := r.lock.now; {
 	case r.news == nil:
@@ -49,13 +50,12 @@ func (r *request) reportLateLocked() {
 	case r.lacksQuorumLocked():
 		failure := r.failureLocked(ErrNoQuorum).finding()
 		r.news.update(func(s *newsState) { s.FailedLate(failure, now) })
-	case r.tallyLocked().Denied():
+		r.news = nil
+	case !r.confirmedRivals && r.tallyLocked().Denied():
 		// This begins no ErrTaken: on slow nodes, the keys may be those of other attempts that were cut short.
 		r.news.update(func(s *newsState) { s.ConfirmRivals(now) })
-	default:
-		return
+		r.confirmedRivals = true
 	}
-	r.news = nil
 }
 
 func (m *miss) finding() *blame.Finding[*miss] {
