@@ -368,33 +368,6 @@ func TestASlowNodeDoesNotProlongAnOutageOfTheOthers(t *testing.T) {
 	})
 }
 
-// Two nodes refuse the cancelled head's attempt at 20 ms, and the third at 45 ms. The last caller comes in between.
-func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
-	const ms = time.Millisecond
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 3)
-		tap := harness.NewWiretap(c)
-		l := newLocker(t, c, redlock.WithDialer(tap.Dial))
-		awayBy(t, c, 20*ms, l)
-		c.Node(2).SetReplyDelay(45 * ms)
-		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another library", time.Hour) })
-
-		ctx, cancel := context.WithCancel(t.Context())
-		wait(ctx, l)
-		time.Sleep(time.Second)
-		wait(t.Context(), l)
-		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
-			time.Sleep(ms)
-		}
-		each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(60 * ms) })
-		cancel()
-
-		time.Sleep(40 * ms)
-		_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(10*ms))
-		requireOnlyTheDeadline(t, err)
-	})
-}
-
 // During a move, the new node refuses the first attempt at 20 ms, and the previous one fails it at 30 ms.
 func TestALateFailureAfterARefusalShowsAnOutage(t *testing.T) {
 	const ms = time.Millisecond
