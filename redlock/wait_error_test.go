@@ -368,6 +368,63 @@ func TestASlowNodeDoesNotProlongAnOutageOfTheOthers(t *testing.T) {
 	})
 }
 
+// One node fails the first attempt at 20 ms, and is well afterwards. The others time out at 500 ms, and one
+// of them replies at 530 ms. The last caller comes after that, when two nodes can vote again.
+func TestAReplyAfterATimeoutDoesNotProlongAnOutage(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		awayBy(t, c, 20*ms, l)
+		c.Node(0).SetError("ERR no attempt succeeds")
+		c.Node(1).SetReplyDelay(time.Second)
+		c.Node(2).Hang()
+		time.AfterFunc(510*ms, c.Node(2).Resume)
+
+		// The first head leaves at 5 ms, and the second at 490 ms. The third has no quorum until 550 ms.
+		wait(t.Context(), l, redlock.WithMaxWait(5*ms))
+		time.Sleep(ms)
+		c.Node(0).SetError("")
+		wait(t.Context(), l, redlock.WithMaxWait(489*ms))
+		time.Sleep(479 * ms)
+		c.Node(0).SetReplyDelay(60 * ms)
+		wait(t.Context(), l)
+
+		time.Sleep(55 * ms)
+		_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(5*ms))
+		requireOnlyTheDeadline(t, err)
+	})
+}
+
+// Two nodes refuse the cancelled head's attempt at 20 ms, and the third at 45 ms. The last caller comes in between.
+func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		tap := harness.NewWiretap(c)
+		l := newLocker(t, c, redlock.WithDialer(tap.Dial))
+		awayBy(t, c, 20*ms, l)
+		c.Node(2).SetReplyDelay(45 * ms)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another library", time.Hour) })
+
+		// Polls are so rare that none is under way when the second caller comes.
+		rarely := redlock.WithRetryDelay(400*ms, 400*ms)
+		ctx, cancel := context.WithCancel(t.Context())
+		wait(ctx, l, rarely)
+		time.Sleep(350 * ms)
+		wait(t.Context(), l, rarely)
+		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
+			time.Sleep(ms)
+		}
+		each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(60 * ms) })
+		cancel()
+
+		time.Sleep(40 * ms)
+		_, err := l.Acquire(t.Context(), job, rarely, redlock.WithMaxWait(10*ms))
+		requireOnlyTheDeadline(t, err)
+	})
+}
+
 // During a move, the new node refuses the first attempt at 20 ms, and the previous one fails it at 30 ms.
 func TestALateFailureAfterARefusalShowsAnOutage(t *testing.T) {
 	const ms = time.Millisecond
