@@ -61,7 +61,7 @@ func TestTheCrontabOfAMoveExcludesTheOldJobAndThatOfTheSecondDeployment(t *testi
 
 	t.Log("the old job comes first")
 	require.Equal(t, "OK", oldJob("SET job:nightly old NX EX 600"))
-	assert.Regexp(t, "^redlock: other data or another library's lock has this name.*\n$", runAsCron(t, moving, 194))
+	assert.Regexp(t, "^redlock: other data or another library's lock has this name.*rename the job only if the key is other data.*\n$", runAsCron(t, moving, 194))
 	oldJob("DEL job:nightly")
 
 	t.Log("the crontab comes first")
