@@ -396,6 +396,31 @@ func TestAReplyAfterATimeoutDoesNotProlongAnOutage(t *testing.T) {
 	})
 }
 
+// One node fails the first attempt at 20 ms, and another times it out at 500 ms. In between, the
+// second head has seen the holder on two nodes. The third head has no reply when the last caller leaves.
+func TestALateFailureDoesNotReviveAnOutageThatALaterAttemptHasDisproved(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		awayBy(t, c, 20*ms, l)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another library", time.Hour) })
+		c.Node(0).SetError("ERR no attempt succeeds")
+		c.Node(1).SetReplyDelay(time.Second)
+
+		wait(t.Context(), l, redlock.WithMaxWait(5*ms))
+		time.Sleep(ms)
+		c.Node(0).SetError("")
+		wait(t.Context(), l, redlock.WithMaxWait(489*ms))
+		time.Sleep(484 * ms)
+		wait(t.Context(), l)
+
+		_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(20*ms))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
 // Two nodes refuse the cancelled head's attempt at 20 ms, and the third at 45 ms. The last caller comes in between.
 func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
 	const ms = time.Millisecond

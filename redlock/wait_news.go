@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"sync"
+	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/blame"
 )
@@ -9,8 +10,9 @@ import (
 // news is why the callers of a local queue lack their lock. It decides only what their errors say,
 // and never who makes an attempt.
 type news struct {
-	mu    sync.Mutex // mu guards state. Late replies take it under the mutex of a lock.
-	state newsState
+	mu      sync.Mutex // mu guards all fields. Late replies take it under the mutex of a lock.
+	state   newsState
+	results int // results counts the attempts whose result a head has waited for.
 }
 
 type newsState = blame.News[*miss]
@@ -27,17 +29,46 @@ func (n *news) get() newsState {
 	return n.state
 }
 
-func (n *news) trust(m *miss) { n.update(func(s *newsState) { s.Trust(m.finding()) }) }
+func (n *news) trust(m *miss) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.state.Trust(m.finding())
+	n.results++
+}
 
 // doubtNews records that the caller is about to ask the nodes again, or leaves that to the next head.
 func (w *wait) doubtNews() { w.local.news.update(func(s *newsState) { s.Doubt(w.locker.now()) }) }
+
+// A lateReport lets an attempt whose caller has given up add to the news of its local queue.
+type lateReport struct {
+	news            *news
+	results         int // results is what the news had counted when the caller gave up.
+	confirmedRivals bool
+}
+
+func (n *news) expectReport() *lateReport {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return &lateReport{news: n, results: n.results}
+}
+
+// failed reports a lack of quorum, unless a later attempt has had its result. Some of the votes can
+// be a whole node timeout old, so that result knows better.
+func (r *lateReport) failed(f *blame.Finding[*miss], now time.Duration) {
+	n := r.news
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.results == r.results {
+		n.state.FailedLate(f, now)
+	}
+}
 
 // reportTo makes an attempt whose caller has given up tell n of its failure, now or when that is certain.
 func (r *request) reportTo(n *news) {
 	r.lock.mu.Lock()
 	defer r.lock.mu.Unlock()
 	r.lock.readLocked()
-	r.news = n
+	r.report = n.expectReport()
 	r.reportLateLocked()
 }
 
@@ -45,16 +76,15 @@ func (r *request) reportTo(n *news) {
 // would make old votes seem new. During a move, one list can show rivals before the other fails.
 func (r *request) reportLateLocked() {
 	switch now := r.lock.now; {
-	case r.news == nil:
+	case r.report == nil:
 		return
 	case r.lacksQuorumLocked():
-		failure := r.failureLocked(ErrNoQuorum).finding()
-		r.news.update(func(s *newsState) { s.FailedLate(failure, now) })
-		r.news = nil
-	case !r.confirmedRivals && r.tallyLocked().Denied():
+		r.report.failed(r.failureLocked(ErrNoQuorum).finding(), now)
+		r.report = nil
+	case !r.report.confirmedRivals && r.tallyLocked().Denied():
 		// This begins no ErrTaken: on slow nodes, the keys may be those of other attempts that were cut short.
-		r.news.update(func(s *newsState) { s.ConfirmRivals(now) })
-		r.confirmedRivals = true
+		r.report.news.update(func(s *newsState) { s.ConfirmRivals(now) })
+		r.report.confirmedRivals = true
 	}
 }
 
