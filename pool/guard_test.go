@@ -488,6 +488,35 @@ func TestAGrantIsVerifiedOnlyIfItIsLateAndStillWanted(t *testing.T) {
 	}
 }
 
+// The attempt ends while the pool opens the connection for the new proof.
+func TestALateGrantWhoseAttemptEndsIsNoFailureOfTheNode(t *testing.T) {
+	t.Parallel()
+	const stall = 5 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := guardable(t, nil)
+		unpaused, b := f.handle, newBox()
+		var granted atomic.Bool
+		f.handle = func(n int, conn net.Conn, args []string) string {
+			if !slices.Contains(args, "token") {
+				return unpaused(n, conn, args)
+			}
+			time.Sleep(stall)
+			granted.Store(true)
+			return ":0\r\n"
+		}
+		f.opened = func(int, net.Conn) bool {
+			b.unwanted.Store(granted.Load())
+			return true
+		}
+
+		r := f.rig(t, withFailoverGuard, withTimeout(4*stall))
+		result := b.await(t, r.send(b, acquire("key", "token")))
+		require.ErrorIs(t, result.Err, pool.ErrUnwanted)
+		require.Nil(t, result.Reply, "the grant is unverified")
+		require.Equal(t, pool.Answered, result.Sent, "the key must be cleaned up")
+	})
+}
+
 // On a sharded server, the pool rejects this trial itself. Any other server must be asked.
 func TestTheTrialOfTheFailoverGuardReachesAPlainServer(t *testing.T) {
 	t.Parallel()
