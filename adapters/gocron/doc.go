@@ -20,9 +20,9 @@
 // the leadership is lost during the run, as in a long outage of Redis, the job keeps running, and
 // another instance may start it too. This package can only log the loss.
 //
-// If overlapping runs would do harm, give the scheduler neither a Locker nor an Elector, and call
-// [redlock.Locker.DoOnce] inside the job instead. DoOnce cancels the job's context when the lock is
-// lost.
+// If overlapping runs would do harm, do not give the scheduler this package's Locker or Elector.
+// Call [redlock.Locker.DoOnce] inside the job instead, which cancels the job's context when the
+// lock is lost.
 //
 // # Choosing the minimum hold
 //
@@ -33,16 +33,18 @@
 //
 // Sometimes an instance can neither get the lock nor find it on a quorum. This happens in an
 // outage, or when several instances have each won only some of the nodes. The instance then retries
-// for half the minimum hold, but for at most two seconds. This is called the retry time. If a run
-// outlasts the minimum hold, its lock is kept for one retry time after the run has ended.
+// for the "retry time", which is half the minimum hold, but at most two seconds. So that a retrying
+// instance does not repeat a run that has just ended, a run that outlasts the minimum hold keeps
+// its lock for one retry time after its end.
 //
 // Choose a minimum hold that meets three conditions:
 //
 //   - It is longer than the retry time plus the largest difference between the instances' start
 //     times, because an instance that comes later repeats the run. For example, if the starts can
-//     be 10 s apart, choose more than 12 s. Allow for differences between the clocks, and for the
-//     time that jobs wait in the queue of gocron.WithLimitConcurrentJobs. A job counts towards that
-//     limit even while it waits for its lock.
+//     be 10 s apart, choose more than 12 s, which is 10 s plus 2 s of retries. Allow for
+//     differences between the clocks, and for the time that jobs wait in the queue of
+//     gocron.WithLimitConcurrentJobs. A job counts towards that limit even while it waits for its
+//     lock.
 //   - It is shorter than the job's interval. Otherwise the lock of one run makes the instances skip
 //     the next run, and a warning is logged. If your jobs need different minimum holds, give each
 //     job its own Locker with gocron.WithDistributedJobLocker.
@@ -50,8 +52,9 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// An Elector keeps its lock for as long as it leads, and uses the minimum hold only when the leader
-// changes (see [NewElector]). If you give an Elector a minimum hold above 10 s, it lengthens the
+// With an [Elector], the leader keeps one lock for as long as it leads. The minimum hold then only
+// keeps the next leader from repeating the last run of the old one (see [NewElector]). The TTL of
+// the leader's lock is at least the minimum hold. A minimum hold above 10 s therefore lengthens the
 // pause of the default guard, and must be the same on all instances.
 //
 // # Scheduling the same times on all instances
@@ -65,9 +68,10 @@
 //
 // # Skipped runs
 //
-// Whenever a Locker or an Elector returns an error, gocron skips the run. It logs nothing, and does
-// not make up for the run later. There are two kinds of error, and with a Locker, the job's
-// gocron.AfterLockError listener receives both:
+// Before each run, gocron asks this package's [Locker] or [Elector] whether it may start the job.
+// If it gets an error, gocron skips the run without logging anything, and does not make up for it
+// later. With a Locker, gocron passes every such error to the job's gocron.AfterLockError listener.
+// There are two kinds of error:
 //
 //   - [redlock.ErrTaken] is the normal case. It means that a quorum of nodes has the lock of
 //     another instance.
@@ -75,19 +79,21 @@
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
 // ErrTaken can also mean that an earlier run still holds the lock, because it hangs, is slow, or
-// was delayed by the pause of a guard. An instance logs a warning about this if it already saw the
-// same run at least one minimum hold earlier. That warning goes to the logger of the redlock.Locker
-// (see [redlock.WithLogger]).
+// was delayed by the pause of a guard. An instance detects this if it has already found, or itself
+// held, the lock of that same run. If that was at least as long ago as the minimum hold, it logs a
+// warning to the logger of the redlock.Locker (see [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
 // A server that has restarted may have forgotten that a job has already run. If most servers have
-// started within the last minimum hold, a Locker therefore skips the job with an error. To run the
-// job anyway, at the risk of repeating it, pass [redlock.WithLongWindow] to [WithLockOptions].
+// been up for less than the minimum hold, this package's [Locker] therefore skips the job with an
+// error. To run the job anyway, at the risk of repeating it, pass [redlock.WithLongWindow] to
+// [WithLockOptions].
 //
-// If a guard pauses new locks for another reason, a Locker waits for the end of the pause, and the
-// job runs late. An Elector does not wait. If there is no leader, the runs that are due during the
-// pause are skipped and logged.
+// A guard can also pause new locks while most servers have been up for longer than the minimum
+// hold, for example after a failover. This package's Locker then waits for the end of the pause,
+// and the job runs late. An [Elector] does not wait: if no instance is the leader, the runs that
+// are due during the pause are skipped and logged.
 //
 // Just after a failover, some instances may still reach the old master while others reach the new
 // one (see [redlock.WithFailoverDelay]). A job that is due in that time can run twice, once with
@@ -95,16 +101,18 @@
 //
 // # When the leader changes
 //
-// When an Elector's leader steps down, it keeps its lock until the minimum hold of its last run is
-// over. Another instance takes over a few round trips later. Until then, the other instances get
-// ErrTaken, and no instance runs jobs.
+// With an [Elector], one instance is the leader and runs all jobs. When it steps down, it keeps the
+// leader's lock until the minimum hold has passed since it last started a job. Another instance
+// takes over a few round trips later. Until then, the other instances get ErrTaken, and no instance
+// runs jobs.
 //
-// A job that is due while the leader changes may run nowhere. The new leader logs a warning if it
-// had skipped a job in either of these periods, in which the old leader cannot have run it:
+// A job that is due while the leader changes may therefore run nowhere. Each instance remembers
+// when it last skipped a job because another instance was the leader. On becoming the leader, it
+// logs a warning if that skip was at a time when the old leader cannot have run the job:
 //
-//   - the last half of a minimum hold before the new leader won, such as the last 15 s with a
-//     minimum hold of 30 s
-//   - the time between a crash of the old leader and the expiry of its lock
+//   - in the last half of a minimum hold before the takeover, such as the last 15 s with a minimum
+//     hold of 30 s
+//   - between a crash of the old leader and the expiry of its lock
 //
 // # Keys
 //
@@ -121,10 +129,11 @@
 // gave gocron-redis-lock a key prefix, pass that prefix to [redlock.WithKeyPrefix]. Otherwise do
 // not add one.
 //
-// Until the last old instance is gone, an instance can repeat a run that has just ended, because
-// the old instances have no minimum hold and ignore the guards. Also expect errors in the log: a
-// new instance cannot tell an old instance's lock from other data, so it logs an error when it
-// skips the job.
+// Until the last instance with gocron-redis-lock is gone, an instance can repeat a run that has
+// just ended, because that library has no minimum hold and ignores the guards. Also expect errors
+// in the log: a new instance cannot tell an old instance's lock from other data, so it logs an
+// error when it skips the job.
 //
-// An Elector uses a different key, so it does not exclude instances that take a lock for each job.
+// An Elector locks one key for the leadership instead of the keys of the jobs, so it does not
+// exclude instances that take a lock for each job.
 package redlockgocron

@@ -67,15 +67,16 @@
 //
 // # Beside adapters/prometheus
 //
-// This package's metrics are modelled on those of adapters/prometheus. Only that package reports
-// the causes of node errors and the quorum margin, which is how many more nodes can fail. Its
-// dashboard and alerts need its own metrics.
+// This package's metrics are modelled on those of adapters/prometheus, but do not include the
+// causes of node errors, or the quorum margin, which is how many more nodes can fail. To use the
+// dashboard and alerts that come with adapters/prometheus, you need the metrics of
+// adapters/prometheus too.
 //
 // When you export this package's metrics to Prometheus, most of them get the same names as those of
 // adapters/prometheus. For example, redlock.acquisitions becomes redlock_acquisitions_total. If
 // both packages observe the same Locker, a sum over such a metric counts each event twice. The
-// dashboard then counts twice too, and some alerts fire twice. To avoid that, turn this package's
-// metrics off, and use only its spans:
+// dashboard of adapters/prometheus then counts twice too, and some of its alerts fire twice. To
+// avoid that, turn this package's metrics off, and use only its spans:
 //
 //	import "go.opentelemetry.io/otel/metric/noop"
 //

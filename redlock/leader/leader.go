@@ -56,8 +56,9 @@ const (
 // doubles, up to one minute.
 //
 // Run keeps trying even after a permanent failure, such as a missing permission, because somebody
-// may correct the problem on the nodes. When ctx ends, Run returns that failure instead of nil, but
-// only if it has never been the leader or seen another candidate.
+// may correct the problem on the nodes. When ctx ends, Run returns that failure instead of nil. The
+// exception is an election that has worked at some point: if this process has ever been the leader,
+// or has ever seen another candidate, Run returns nil.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].

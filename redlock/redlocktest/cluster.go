@@ -158,9 +158,9 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Holders reports who holds a lock at this moment. It reads the string key on every node, and
-// returns a map from each value that it finds to the number of nodes that have this value. Stopped
-// and hung nodes count too, because they still have their keys when they come back.
+// Holders reports who holds a lock at this moment. It reads the given key on every node, and
+// returns a map from each string value that it finds to the number of nodes that have this value.
+// Stopped and hung nodes count too, because they still have their keys when they come back.
 //
 // A release returns as soon as a quorum has replied, so the remaining nodes may still have the key
 // just afterwards. In a synctest bubble, call synctest.Wait before Holders to let them catch up.
