@@ -21,15 +21,15 @@ const (
 )
 
 const aboutBadServer = `This table shows how quickly a lock passes from one client to the next while one of three servers has crashed, hangs or is far away.
-redsync runs on rueidis, with fail-fast and its default retry delays.
+In this test, redsync uses the Redis client rueidis and its default retry delays. It returns once a quorum has replied (fail-fast).
 
 For the first two columns, %d locks are each held for about %s, and each has one waiter. The server goes bad a second before the
 locks are released. The columns give the median and the longest time from the start of a release until the waiter has the lock.
 
-For the other columns, %d clients then lock one name in a loop. They first hold the lock for %s each time ("with holds"), and then
-release it at once ("without").
+For the last three columns, %d clients compete for one name in a loop, in two separate runs. In the run "with holds", a client keeps
+the lock for %s each time. In the run "without", it releases the lock at once.
 
-"Shares" shows how evenly the clients got the lock in the loop with holds. It gives the acquisitions of the least and the most
+"Shares" shows how evenly the clients got the lock in the run with holds. It gives the acquisitions of the least and the most
 successful client as multiples of the average, so 1.00 – 1.00 is perfectly fair. redsync gets more locks a second in the cases
 where one client keeps winning while the others sleep.`
 

@@ -16,8 +16,8 @@ The other libraries do less work than go-redlock. None of them prevents a second
 rueidislock renews its locks, and cancels the work when a lock is lost.
 
 The first column is the time of ` + "`Do`" + ` as a multiple of the time of the fastest peer, so a value above 1 means that go-redlock is
-slower. The other columns are times in µs. Dividing those times can give a different multiple, because the first column is
-calculated round by round.
+slower. The other columns are times in µs. The libraries take turns in short rounds, and the multiple is the median of the ratios
+in those rounds. It can therefore differ from the ratio of the median times that the table shows.
 
 Each figure is the median of %d runs, with the lowest and highest result in brackets. The runs of a row are about a minute apart, and
 each run uses new clients.`

@@ -16,12 +16,14 @@ import (
 	"github.com/redis/rueidis/rueidislock"
 )
 
-const aboutRueidis = `rueidis pipelines the commands of all goroutines, as go-redlock does. It is given one connection to each node
-(` + "`PipelineMultiplex: -1`" + `), because that makes its batches largest, and its client-side cache is off. Wherever the caller can choose
-the context, rueidis gets one that cannot be cancelled, which lets a lone caller read its own reply.
+const aboutRueidis = `The Redis client rueidis pipelines the commands of all goroutines, as go-redlock does. The benchmark turns off its client-side
+cache, and gives it one connection to each node (` + "`PipelineMultiplex: -1`" + `), because that makes its batches largest. Where possible,
+the benchmark also passes contexts that cannot be cancelled. A context that can be cancelled could make rueidis hand each command
+to its background goroutines, even when only one goroutine is calling.
 
-rueidislock needs the client-side cache, so the cache is on for it. It has ` + "`KeyMajority: 1`" + ` and ` + "`NoLoopTracking`" + `, as its README
-advises. Its releases wait for the server's reply, as those of all the other libraries do, but do not report a failure.`
+The lock library rueidislock runs with the client-side cache on, because it needs that cache. The benchmark sets its options
+` + "`KeyMajority: 1`" + ` and ` + "`NoLoopTracking`" + `, as its README advises. Like all the other libraries, rueidislock waits for the server's
+reply to a release. However, it does not tell the caller if the release has failed.`
 
 func rueidisOption(addrs ...string) rueidis.ClientOption {
 	return rueidis.ClientOption{
