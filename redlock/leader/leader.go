@@ -57,8 +57,8 @@ const (
 //
 // Run keeps trying even after a permanent failure, such as a missing permission, because somebody
 // may correct the problem on the nodes. When ctx ends, Run returns that failure instead of nil. The
-// exception is an election that has worked at some point: if this process has ever been the leader,
-// or has ever seen another candidate, Run returns nil.
+// exception is an election that has worked at some point: if this call of Run has ever been the
+// leader, or has ever seen another candidate, it returns nil.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
