@@ -421,6 +421,71 @@ func TestALateFailureDoesNotReviveAnOutageThatALaterAttemptHasDisproved(t *testi
 	})
 }
 
+// Two nodes fail every attempt, one of them only after 300 ms. The second head's attempt ends without
+// that node's vote. The first head's attempt has its vote just before the last caller leaves.
+func TestAnAttemptWithoutAQuorumOfRepliesDisprovesNoOutage(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := newLocker(t, c)
+		awayBy(t, c, 20*ms, l)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another library", time.Hour) })
+		each(c, upTo(2), func(n *redlocktest.Node) { n.SetError("ERR no attempt succeeds") })
+		c.Node(1).SetReplyDelay(300 * ms)
+		rarely := redlock.WithRetryDelay(time.Second, time.Second)
+
+		wait(t.Context(), l, rarely, redlock.WithMaxWait(5*ms))
+		time.Sleep(ms)
+		wait(t.Context(), l, rarely, redlock.WithMaxWait(289*ms))
+		time.Sleep(284 * ms)
+		wait(t.Context(), l, rarely)
+		time.Sleep(10 * ms)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*ms, cancel)
+		_, err := l.Acquire(ctx, job, rarely)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+// One node fails a single attempt, and another hangs. The next head's join shows the holder on two
+// nodes. Half a second later, the abandoned attempt times out.
+func TestALateFailureDoesNotReviveAnOutageThatAJoinHasDisproved(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		tap := harness.NewWiretap(c)
+		l := newLocker(t, c, redlock.WithDialer(tap.Dial))
+		awayBy(t, c, 20*ms, l)
+		each(c, upTo(3), func(n *redlocktest.Node) { n.Set(job, "another library", time.Hour) })
+		rarely := redlock.WithRetryDelay(time.Second, time.Second)
+
+		first, cancelFirst := context.WithCancel(t.Context())
+		second, cancelSecond := context.WithCancel(t.Context())
+		wait(first, l, rarely)
+		time.Sleep(950 * ms)
+		wait(second, l, rarely)
+
+		c.Node(0).SetError("ERR no attempt succeeds")
+		c.Node(1).Hang()
+		defer c.Node(1).Resume()
+		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
+			time.Sleep(ms)
+		}
+		time.Sleep(ms)
+		c.Node(0).SetError("")
+		cancelFirst()
+
+		time.Sleep(485 * ms)
+		wait(t.Context(), l, rarely)
+		time.Sleep(ms)
+		time.AfterFunc(5*ms, cancelSecond)
+		_, err := l.Acquire(t.Context(), job, rarely, redlock.WithMaxWait(20*ms))
+		require.ErrorIs(t, err, redlock.ErrTaken)
+		require.NotErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
 // Two nodes refuse the cancelled head's attempt at 20 ms, and the third at 45 ms. The last caller comes in between.
 func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
 	const ms = time.Millisecond
@@ -441,6 +506,7 @@ func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
 		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
 			time.Sleep(ms)
 		}
+		synctest.Wait() // The attempt may have begun in this very instant, and not yet have reached every node.
 		each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(60 * ms) })
 		cancel()
 

@@ -12,7 +12,7 @@ import (
 type news struct {
 	mu      sync.Mutex // mu guards all fields. Late replies take it under the mutex of a lock.
 	state   newsState
-	results int // results counts the attempts whose result a head has waited for.
+	results int // results counts the findings that have told a head whether a quorum works.
 }
 
 type newsState = blame.News[*miss]
@@ -29,11 +29,27 @@ func (n *news) get() newsState {
 	return n.state
 }
 
+// trust records what an attempt of the head has met.
 func (n *news) trust(m *miss) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.state.Trust(m.finding())
-	n.results++
+
+	// After one refusal and one failure, an attempt does not wait for the third node, which may fail too.
+	if isOpen := m.is(ErrTaken) && m.Failed > 0 && !m.quorumReplied(); !isOpen {
+		n.results++
+	}
+}
+
+// joined records what a join has shown to a head that has waited since askedAt.
+func (n *news) joined(m *miss, askedAt time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.state.Joined(m.finding(), askedAt)
+
+	if m.showsKey() { // Other waiters alone tell nothing, because they wait in an outage too.
+		n.results++
+	}
 }
 
 // doubtNews records that the caller is about to ask the nodes again, or leaves that to the next head.
@@ -52,8 +68,8 @@ func (n *news) expectReport() *lateReport {
 	return &lateReport{news: n, results: n.results}
 }
 
-// failed reports a lack of quorum, unless a later attempt has had its result. Some of the votes can
-// be a whole node timeout old, so that result knows better.
+// failed reports a lack of quorum, unless a later head has found out whether a quorum works. Some of
+// the votes can be a whole node timeout old, so that head knows better.
 func (r *lateReport) failed(f *blame.Finding[*miss], now time.Duration) {
 	n := r.news
 	n.mu.Lock()
