@@ -31,11 +31,11 @@
 // a minimum hold, counted from the start of the run, even if the run ends sooner. Other instances
 // skip the run when they find that lock on a quorum of nodes.
 //
-// Sometimes an instance can neither get the lock nor find it on a quorum. This happens in an
-// outage, or when several instances have each won only some of the nodes. The instance then retries
-// for the "retry time", which is half the minimum hold, but at most two seconds. So that a retrying
-// instance does not repeat a run that has just ended, a run that outlasts the minimum hold keeps
-// its lock for one retry time after its end.
+// Sometimes an instance cannot tell who has a job's lock, as in an outage, or when several
+// instances have each won only some of the nodes. It then retries for the "retry time", which is
+// half the minimum hold, but at most two seconds. A retry could repeat a job that has just ended on
+// another instance. To prevent that, a job that outlasts the minimum hold stays locked for one
+// retry time after it ends.
 //
 // Choose a minimum hold that meets three conditions:
 //
@@ -52,10 +52,13 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], the leader keeps one lock for as long as it leads. The minimum hold then only
-// keeps the next leader from repeating the last run of the old one (see [NewElector]). The TTL of
-// the leader's lock is at least the minimum hold. A minimum hold above 10 s therefore lengthens the
-// pause of the default guard, and must be the same on all instances.
+// With an [Elector], the minimum hold matters when the leader steps down. The leader keeps its lock
+// until the minimum hold has passed since it last started a job, so that a successor whose clock is
+// behind does not run that job again (see [NewElector]).
+//
+// An [Elector] raises the TTL of the leader's lock to the minimum hold, if that is longer. A
+// minimum hold above 10 s therefore lengthens the pause of the default guard, and must be the same
+// on all instances.
 //
 // # Scheduling the same times on all instances
 //
@@ -78,22 +81,22 @@
 //   - Any other error, usually [redlock.ErrNoQuorum], means that the job may not be running on any
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
-// ErrTaken can also mean that an earlier run still holds the lock, because it hangs, is slow, or
-// was delayed by the pause of a guard. An instance detects this if it has already found, or itself
-// held, the lock of that same run. If that was at least as long ago as the minimum hold, it logs a
-// warning to the logger of the redlock.Locker (see [redlock.WithLogger]).
+// A job is also skipped with ErrTaken if its previous run still holds the lock, because that run
+// hangs, is slow, or was delayed by the pause of a guard. An instance logs a warning when it finds
+// the lock of a run that it had already seen or started at least one minimum hold earlier. The
+// warning goes to the logger of the redlock.Locker (see [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
-// A server that has restarted may have forgotten that a job has already run. If most servers have
-// been up for less than the minimum hold, this package's [Locker] therefore skips the job with an
-// error. To run the job anyway, at the risk of repeating it, pass [redlock.WithLongWindow] to
-// [WithLockOptions].
+// A job's lock stays in Redis for the minimum hold to show that the job has run, and a restart can
+// erase that record. If most servers have started within the last minimum hold, this package's
+// [Locker] therefore skips the job with an error. If you would rather risk a repeated run than miss
+// one, turn this check off by passing [redlock.WithLongWindow] to [WithLockOptions].
 //
-// A guard can also pause new locks while most servers have been up for longer than the minimum
-// hold, for example after a failover. This package's Locker then waits for the end of the pause,
-// and the job runs late. An [Elector] does not wait: if no instance is the leader, the runs that
-// are due during the pause are skipped and logged.
+// A guard can pause new locks even if most servers have not restarted recently, for example after a
+// failover. If a job is due in such a pause, this package's Locker waits for the pause to end, and
+// the job runs late. An [Elector] does not wait: if no instance is the leader, the runs that are
+// due during the pause are skipped and logged.
 //
 // Just after a failover, some instances may still reach the old master while others reach the new
 // one (see [redlock.WithFailoverDelay]). A job that is due in that time can run twice, once with
@@ -101,14 +104,14 @@
 //
 // # When the leader changes
 //
-// With an [Elector], one instance is the leader and runs all jobs. When it steps down, it keeps the
-// leader's lock until the minimum hold has passed since it last started a job. Another instance
-// takes over a few round trips later. Until then, the other instances get ErrTaken, and no instance
-// runs jobs.
+// With an [Elector], one instance is the leader and runs all jobs. A leader that steps down does
+// not release its lock at once, but waits out the minimum hold, counted from the start of its last
+// job. Another instance takes over a few round trips after the release. In between, the other
+// instances get ErrTaken, and no instance runs jobs.
 //
-// A job that is due while the leader changes may therefore run nowhere. Each instance remembers
-// when it last skipped a job because another instance was the leader. On becoming the leader, it
-// logs a warning if that skip was at a time when the old leader cannot have run the job:
+// A job that is due while the leader changes may run nowhere: the old leader no longer runs jobs,
+// and the other instances skip them as long as it has the lock. The new leader logs a warning if it
+// last skipped a job at one of these times:
 //
 //   - in the last half of a minimum hold before the takeover, such as the last 15 s with a minimum
 //     hold of 30 s

@@ -100,7 +100,8 @@ type subscription struct {
 	renewed chan struct{} // closed and replaced when the provider sends credentials
 }
 
-// subscribe calls the provider. The context bounds that call, and not the subscription.
+// subscribe calls the provider, with SubscribeWithContext if it has that method. The context bounds
+// that call, and not the subscription.
 func (s *subscription) subscribe(ctx context.Context) (auth.Credentials, auth.UnsubscribeFunc, error) {
 	if provider, ok := s.provider.(auth.ContextStreamingCredentialsProvider); ok {
 		return provider.SubscribeWithContext(ctx, &listener{s})

@@ -20,6 +20,9 @@ const followTimeout = time.Second
 
 // follow returns a function that asks the client which server it reaches. A failover client learns
 // of a new master from its Sentinels at once, while the old master may go on accepting writes.
+//
+// A question times out after at most [followTimeout]. If the client's read timeout is -2, it never
+// does. If only the write timeout is -2, the question has the client's own read timeout.
 func follow(client *redis.Client) pool.MovedFunc {
 	// The copy shares the client's connections, so it only shortens the read timeout. A negative timeout turns
 	// deadlines off, for connections that refuse them, as through SSH. Zero is no timeout.

@@ -31,10 +31,11 @@
 // result, no span is ever left open. It also means that the spans of your work under the lock are
 // siblings of redlock.hold, and not its children.
 //
-// The spans have the attributes redlock.locker, redlock.names, redlock.shared and redlock.result.
-// Where they apply, they also have redlock.fencing_token and redlock.reason. The result and the
-// reason take the same values as in the table of metrics below. If the result is no_quorum, lost or
-// error, the span has the status Error, and the attribute error.type repeats the result.
+// The spans redlock.wait and redlock.hold have the attributes redlock.locker, redlock.names,
+// redlock.shared and redlock.result. Where they apply, they also have redlock.fencing_token and
+// redlock.reason. The result and the reason take the same values as in the table of metrics below.
+// If the result is no_quorum, lost or error, the span has the status Error, and the attribute
+// error.type repeats the result.
 //
 // Spans contain the full names of locks. They never contain a lock's secret token, a password or
 // the text of an error.
@@ -82,8 +83,8 @@
 //
 //	observer, err := redlockotel.New("orders", redlockotel.WithMeterProvider(noop.NewMeterProvider()))
 //
-// If you want both sets of metrics, give OpenTelemetry's Prometheus exporter a namespace, which it
-// puts in front of each name. A query can also tell the two apart by their labels: the series of
-// this package have the label redlock_locker, and those of adapters/prometheus have the label
-// locker.
+// To export the metrics of both this package and adapters/prometheus without a clash of names, give
+// OpenTelemetry's Prometheus exporter a namespace, which it puts in front of each name. A query can
+// also tell them apart by label: the series of this package have the label redlock_locker, and
+// those of adapters/prometheus have the label locker.
 package redlockotel

@@ -56,9 +56,8 @@ const (
 // doubles, up to one minute.
 //
 // Run keeps trying even after a permanent failure, such as a missing permission, because somebody
-// may correct the problem on the nodes. When ctx ends, Run returns that failure instead of nil. The
-// exception is an election that has worked at some point: if this call of Run has ever been the
-// leader, or has ever seen another candidate, it returns nil.
+// may correct the problem on the nodes. If this call of Run never becomes the leader and never sees
+// another candidate, it returns that failure instead of nil when ctx ends.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
