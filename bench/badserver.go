@@ -21,7 +21,7 @@ const (
 )
 
 const aboutBadServer = `This table shows how quickly a lock passes from one client to the next while one of three servers has crashed, hangs or is far away.
-In this test, redsync uses the Redis client rueidis and its default retry delays. It returns once a quorum has replied (fail-fast).
+redsync has its default retry delays, and returns once a quorum has replied (fail-fast). It runs on the Redis client rueidis.
 
 For the first two columns, %d locks are each held for about %s, and each has one waiter. The server goes bad a second before the
 locks are released. The columns give the median and the longest time from the start of a release until the waiter has the lock.

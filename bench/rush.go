@@ -32,9 +32,9 @@ so the lock can serve at most %.0f requests a second, which is its *capacity*. T
 "Holds/s" counts the requests that got the lock. "Commands/s" counts the commands on all nodes, including those that scripts run.
 "Outages" counts the calls of go-redlock that ended with ` + "`ErrNoQuorum`" + `.
 
-In this test, redsync uses the Redis client rueidis and its default retry delays. It returns once a quorum has replied (fail-fast).
-A caller of redsync gives up after %d attempts, which take about as long as a caller of go-redlock waits. It has no deadline, because
-redsync gets the lock less often if a deadline cuts its attempts short.`
+redsync runs on the Redis client rueidis, with fail-fast, so each attempt returns once a quorum has replied. Its callers give up
+after %d attempts with the default retry delays, so that they wait about as long as go-redlock's callers. The benchmark limits their
+attempts rather than their time, because redsync gets the lock less often if a deadline cuts its attempts short.`
 
 // A rush is what has become of the requests for one name.
 type rush struct {
