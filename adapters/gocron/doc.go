@@ -106,8 +106,8 @@
 //
 // With an [Elector], one instance is the leader and runs all jobs. A leader that steps down does
 // not release its lock at once, but waits out the minimum hold, counted from the start of its last
-// job. Another instance takes over a few round trips after the release. In between, the other
-// instances get ErrTaken, and no instance runs jobs.
+// job. Another instance takes over a few round trips after the release. From the moment the leader
+// steps down until that takeover, the other instances get ErrTaken, and no instance runs jobs.
 //
 // A job that is due while the leader changes may run nowhere: the old leader no longer runs jobs,
 // and the other instances skip them as long as it has the lock. The new leader logs a warning if it
