@@ -257,7 +257,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 	}
 	return []string{
 		"# Benchmarks", "",
-		`Up to "Where the time goes", this page is the output of ` + how + ". It compares go-redlock with other lock libraries for Go.",
+		"This page compares go-redlock with other lock libraries for Go. Except for its last two sections, it is the output of " + how + ".", "",
 		"[The benchmark program](../bench) can also measure clusters, fencing, distant nodes, the hand-over of a lock to a waiter, and etcd.",
 		"To print all of its results, run `make bench BENCHFLAGS='-rows .'`.", "",
 		"The figures were measured on this date, machine and software:", "",
@@ -270,8 +270,8 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		fmt.Sprintf("of %s to %s. The time of a pair is the duration of a round divided by the number of pairs in it. With 64 goroutines, the pairs",
 			oneNodeRound, usualRound),
 		"overlap, so a single caller waits longer than the table shows. Times and ratios are medians over the rounds.", "",
-		"A *peer* is one of the other libraries, and **the fastest peer in each row is bold**. If a library's column shows a ratio, such as",
-		"2.00×, that is its time as a multiple of the first time in the row.", "",
+		"A *peer* is one of the other libraries, and **the fastest peer in each row is bold**. A ratio in a peer's column compares it with",
+		"go-redlock: 2.00× means that the peer takes twice as long.", "",
 		"Only the table for `Do` combines several runs. In the other tables, expect times to vary by a quarter or more from run to run, and",
 		"most ratios by up to a fifth.", "",
 		"The benchmark makes the garbage collector run after every 4 MB of allocations, as it does in a small program. A program with a",
