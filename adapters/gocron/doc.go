@@ -82,16 +82,22 @@
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
 // A job is also skipped with ErrTaken if its previous run still holds the lock, because that run
-// hangs, is slow, or was delayed by the pause of a guard. An instance logs a warning when it finds
-// the lock of a run that it had already seen or started at least one minimum hold earlier. The
-// warning goes to the logger of the redlock.Locker (see [redlock.WithLogger]).
+// hangs, is slow, or was delayed by the pause of a guard.
+//
+// To help you notice an overdue run, each instance remembers the runs that it has started, and
+// those whose lock made it skip the job. If it finds the lock of the same run at least one minimum
+// hold later, it logs a warning. The warning goes to the logger of the redlock.Locker (see
+// [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
-// A job's lock stays in Redis for the minimum hold to show that the job has run, and a restart can
-// erase that record. If most servers have started within the last minimum hold, this package's
-// [Locker] therefore skips the job with an error. If you would rather risk a repeated run than miss
-// one, turn this check off by passing [redlock.WithLongWindow] to [WithLockOptions].
+// After most of the servers have started or restarted, this package's [Locker] skips jobs with an
+// error, because a restart may have erased the lock which shows that a job has already run. This
+// lasts for one minimum hold. For example, with a minimum hold of 30 s, a job that is due 10 s
+// after the restart is skipped.
+//
+// If you would rather risk a repeated run than miss one, pass [redlock.WithLongWindow] to
+// [WithLockOptions]. Despite its name, that option also lets a job run soon after a restart.
 //
 // A guard can pause new locks even if most servers have not restarted recently, for example after a
 // failover. If a job is due in such a pause, this package's Locker waits for the pause to end, and

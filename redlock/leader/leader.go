@@ -56,8 +56,11 @@ const (
 // doubles, up to one minute.
 //
 // Run keeps trying even after a permanent failure, such as a missing permission, because somebody
-// may correct the problem on the nodes. If this call of Run never becomes the leader and never sees
-// another candidate, it returns that failure instead of nil when ctx ends.
+// may correct the problem on the nodes.
+//
+// If a permanent failure has kept this process out of the election altogether, Run returns that
+// failure when ctx ends. If the process has taken part at any time during the call, by leading or
+// by finding another candidate ahead of it, Run returns nil as usual.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
