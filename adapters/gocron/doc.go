@@ -93,8 +93,8 @@
 //
 // After most of the servers have started or restarted, this package's [Locker] skips jobs with an
 // error, because a restart may have erased the lock which shows that a job has already run. This
-// lasts for one minimum hold. For example, with a minimum hold of 30 s, a job that is due 10 s
-// after the restart is skipped.
+// lasts for up to one minimum hold. For example, with a minimum hold of 30 s, a job that is due
+// 10 s after the restart is skipped.
 //
 // If you would rather risk a repeated run than miss one, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Despite its name, that option also lets a job run soon after a restart.
