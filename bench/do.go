@@ -12,12 +12,14 @@ import (
 const aboutDo = `This table shows how long it takes to lock and release a free name. The column "go-redlock" calls ` + "`Do`" + ` with an empty function,
 and "go-redlock, pair" calls ` + "`TryAcquire`" + ` and then ` + "`Release`" + `.
 
-The other libraries do less work than go-redlock. None of them prevents a second holder after a server has forgotten a lock. Only
-rueidislock renews its locks, and cancels the work when a lock is lost.
+The other libraries do less work than go-redlock. None of them prevents a second holder after a server has forgotten a lock.
+go-redlock also renews its locks and cancels the work when a lock is lost. Of the other libraries, only rueidislock does that.
 
 The first column is the time of ` + "`Do`" + ` as a multiple of the time of the fastest peer, so a value above 1 means that go-redlock is
-slower. The other columns are times in µs. The libraries take turns in short rounds, and the multiple is the median of the ratios
-in those rounds. It can therefore differ from the ratio of the median times that the table shows.
+slower. The other columns are times in µs.
+
+If you divide the times in the table yourself, the result can differ from the first column. That is because the benchmark compares
+the libraries in many short rounds, calculates a ratio for each round, and reports the median.
 
 Each figure is the median of %d runs, with the lowest and highest result in brackets. The runs of a row are about a minute apart, and
 each run uses new clients.`

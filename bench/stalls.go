@@ -20,8 +20,8 @@ const (
 const aboutStalls = `In this test, both libraries lock on the same single node, which is stopped %d times, for %s in every %s. Meanwhile each library
 tries to lock %d new names a second, with one attempt for each name, and releases the locks that it gets.
 
-The rows give the round-trip time to the node, and a cell gives the percentage of attempts that got their lock. Most of the failed
-attempts timed out before the node was running again.`
+Each row is for a different round-trip time to the node. The figures are the percentage of attempts that got their lock. Most of
+the other attempts timed out while the node was stopped.`
 
 func stalls(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
 	count := 5
