@@ -18,7 +18,7 @@ import (
 
 const aboutRueidis = `The Redis client rueidis pipelines the commands of all goroutines, as go-redlock does. The benchmark tunes rueidis for speed. It
 turns off the client-side cache, and uses one connection to each node (` + "`PipelineMultiplex: -1`" + `), so that all goroutines share one
-pipeline. Where possible, it also passes contexts that cannot be cancelled, because rueidis is fastest with those.
+pipeline. Where possible, it also passes contexts that cannot be cancelled, because other contexts can slow rueidis down.
 
 The lock library rueidislock runs with the client-side cache on, because it needs that cache. The benchmark sets its options
 ` + "`KeyMajority: 1`" + ` and ` + "`NoLoopTracking`" + `, as its README advises. Like all the other libraries, rueidislock waits for the server's
