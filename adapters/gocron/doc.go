@@ -31,11 +31,12 @@
 // a minimum hold, counted from the start of the run, even if the run ends sooner. Other instances
 // skip the run when they find that lock on a quorum of nodes.
 //
-// Sometimes an instance cannot tell who has a job's lock, as in an outage, or when several
-// instances have each won only some of the nodes. It then retries for the "retry time", which is
-// half the minimum hold, but at most two seconds. A retry could repeat a job that has just ended on
-// another instance. To prevent that, a job that outlasts the minimum hold stays locked for one
-// retry time after it ends.
+// If an instance cannot tell who has a job's lock, as in an outage, it keeps trying for a "retry
+// time". That is two seconds, or half the minimum hold if that is shorter.
+//
+// When a job runs for longer than the minimum hold, its lock is not freed as soon as it ends. The
+// lock stays for one more retry time, so that an instance that is still retrying does not repeat
+// the job.
 //
 // Choose a minimum hold that meets three conditions:
 //
@@ -52,13 +53,13 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], the minimum hold matters when the leader steps down. The leader keeps its lock
-// until the minimum hold has passed since it last started a job, so that a successor whose clock is
-// behind does not run that job again (see [NewElector]).
+// With an [Elector], the minimum hold keeps a new leader whose clock is behind from repeating the
+// old leader's last job. For example, if the minimum hold is 30 s and the leader steps down 10 s
+// after starting a job, it keeps its lock for another 20 s (see [NewElector]).
 //
-// An [Elector] raises the TTL of the leader's lock to the minimum hold, if that is longer. A
-// minimum hold above 10 s therefore lengthens the pause of the default guard, and must be the same
-// on all instances.
+// If you give an [Elector] a minimum hold above 10 s, use the same value on all instances. The TTL
+// of the leader's lock is at least the minimum hold, and all clients of a lock must agree on any
+// TTL above 10 s. Such a TTL also lengthens the pause of the default guard.
 //
 // # Scheduling the same times on all instances
 //
@@ -84,10 +85,9 @@
 // A job is also skipped with ErrTaken if its previous run still holds the lock, because that run
 // hangs, is slow, or was delayed by the pause of a guard.
 //
-// To help you notice an overdue run, each instance remembers the runs that it has started, and
-// those whose lock made it skip the job. If it finds the lock of the same run at least one minimum
-// hold later, it logs a warning. The warning goes to the logger of the redlock.Locker (see
-// [redlock.WithLogger]).
+// To help you notice an overdue run, an instance logs a warning if it finds the run's lock still
+// held at least one minimum hold after it first saw or took that lock. The warning goes to the
+// logger of the redlock.Locker (see [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
@@ -99,10 +99,11 @@
 // If you would rather risk a repeated run than miss one, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Despite its name, that option also lets a job run soon after a restart.
 //
-// A guard can pause new locks even if most servers have not restarted recently, for example after a
-// failover. If a job is due in such a pause, this package's Locker waits for the pause to end, and
-// the job runs late. An [Elector] does not wait: if no instance is the leader, the runs that are
-// due during the pause are skipped and logged.
+// A guard can also pause new locks at other times, such as after a failover. If a job is due in
+// such a pause, it is delayed or skipped:
+//
+//   - With a [Locker], the job waits for the pause to end, and runs late.
+//   - With an [Elector], the run is skipped and logged if no instance is the leader.
 //
 // Just after a failover, some instances may still reach the old master while others reach the new
 // one (see [redlock.WithFailoverDelay]). A job that is due in that time can run twice, once with
@@ -115,9 +116,9 @@
 // job. Another instance takes over a few round trips after the release. From the moment the leader
 // steps down until that takeover, the other instances get ErrTaken, and no instance runs jobs.
 //
-// A job that is due while the leader changes may run nowhere: the old leader no longer runs jobs,
-// and the other instances skip them as long as it has the lock. The new leader logs a warning if it
-// last skipped a job at one of these times:
+// A job that is due while the leader changes may therefore not run on any instance. When an
+// instance becomes the leader, it looks at the last run that it skipped while waiting. It logs a
+// warning if that run was due at one of these times:
 //
 //   - in the last half of a minimum hold before the takeover, such as the last 15 s with a minimum
 //     hold of 30 s
@@ -143,6 +144,6 @@
 // in the log: a new instance cannot tell an old instance's lock from other data, so it logs an
 // error when it skips the job.
 //
-// An Elector locks one key for the leadership instead of the keys of the jobs, so it does not
-// exclude instances that take a lock for each job.
+// If some instances use an Elector while others still take a lock for each job, a job can run on
+// both. An Elector locks only the leadership, and ignores the locks of the jobs.
 package redlockgocron

@@ -73,8 +73,8 @@ const (
 // If you have not given the Locker a logger, Run uses [log/slog.Default] and logs less. It writes
 // at most one line a minute, and does not report that another candidate holds the lock.
 //
-// A logger that blocks does not keep Run from competing, because Run drops new lines while an
-// earlier one is still being written. However, Run waits for that earlier line before it returns.
+// If the logger blocks, Run keeps competing for the leadership, and drops further log messages.
+// However, Run does not return until the blocked call to the logger has finished.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)

@@ -91,7 +91,7 @@ func (n *Node) SetClock(d time.Duration) {
 // a client sends fails. Each call replaces the previous setting, and an empty msg turns the errors
 // off.
 //
-// A command that is called from inside a Lua script fails only if you name it. For example,
+// To make a command fail inside a Lua script, you must pass its name to SetError. For example,
 // SetError("ERR no permission", "PUBLISH") lets a script run until it tries to publish.
 func (n *Node) SetError(msg string, commands ...string) {
 	named := make(map[string]struct{}, len(commands))
