@@ -268,7 +268,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"otherwise, there are five nodes, without persistence or network latency. go-redlock is given no options, so it has its default guard.", "",
 		"Most times are for a *pair*, which is one attempt to acquire a new name, followed by its release. The libraries take turns in rounds",
 		fmt.Sprintf("of %s to %s. Times and ratios are medians over the rounds.", oneNodeRound, usualRound), "",
-		"The time of a pair measures throughput: it is the duration of a round divided by the number of pairs in that round. With 64",
+		"The time of an acquire-and-release pair is the elapsed time divided by the number of pairs completed. It is not a latency: with 64",
 		"goroutines, many pairs run at once, so each caller waits longer than the table shows.", "",
 		"A *peer* is one of the other libraries, and **the fastest peer in each row is bold**. A ratio in a peer's column compares it with",
 		"go-redlock: 2.00× means that the peer takes twice as long.", "",
