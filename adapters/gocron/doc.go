@@ -58,8 +58,8 @@
 // after starting a job, it keeps its lock for another 20 s (see [NewElector]).
 //
 // If you give an [Elector] a minimum hold above 10 s, use the same value on all instances. The TTL
-// of the leader's lock is at least the minimum hold, and all clients of a lock must agree on any
-// TTL above 10 s. Such a TTL also lengthens the pause of the default guard.
+// of the leader's lock is at least the minimum hold, and the default guard needs all clients of a
+// lock to agree on any TTL above 10 s. Such a TTL also lengthens that guard's pause.
 //
 // # Scheduling the same times on all instances
 //
