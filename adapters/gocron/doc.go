@@ -34,9 +34,9 @@
 // If an instance cannot tell who has a job's lock, as in an outage, it keeps trying for a "retry
 // time". That is two seconds, or half the minimum hold if that is shorter.
 //
-// When a job runs for longer than the minimum hold, its lock is not freed as soon as it ends. The
-// lock stays for one more retry time, so that an instance that is still retrying does not repeat
-// the job.
+// A job that runs for longer than the minimum hold keeps its lock for up to two seconds (the retry
+// time) after it has finished. Otherwise an instance that is still retrying could get the lock and
+// repeat the job.
 //
 // Choose a minimum hold that meets three conditions:
 //
@@ -53,9 +53,10 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], the minimum hold keeps a new leader whose clock is behind from repeating the
-// old leader's last job. For example, if the minimum hold is 30 s and the leader steps down 10 s
-// after starting a job, it keeps its lock for another 20 s (see [NewElector]).
+// With an [Elector], the minimum hold protects against differences between the clocks. If a new
+// leader's clock is behind, it could repeat a job that the old leader has just run. A leader that
+// steps down therefore keeps its lock until the minimum hold has passed, counted from the start of
+// its last job (see [NewElector]).
 //
 // If you give an [Elector] a minimum hold above 10 s, use the same value on all instances. The TTL
 // of the leader's lock is at least the minimum hold, and the default guard needs all clients of a
@@ -82,12 +83,13 @@
 //   - Any other error, usually [redlock.ErrNoQuorum], means that the job may not be running on any
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
-// A job is also skipped with ErrTaken if its previous run still holds the lock, because that run
-// hangs, is slow, or was delayed by the pause of a guard.
+// If a job's previous run still holds the lock, the next run is skipped with ErrTaken. The previous
+// run may be hung or slow, or may have been delayed by the pause of a guard.
 //
-// To help you notice an overdue run, an instance logs a warning if it finds the run's lock still
-// held at least one minimum hold after it first saw or took that lock. The warning goes to the
-// logger of the redlock.Locker (see [redlock.WithLogger]).
+// An instance logs a warning when it notices that a run has outlasted the minimum hold. For
+// example, with a minimum hold of 30 s, it warns if a run still has its lock 30 s or more after the
+// instance first saw or took that lock. The warning goes to the logger of the redlock.Locker (see
+// [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
@@ -96,11 +98,11 @@
 // lasts for up to one minimum hold. For example, with a minimum hold of 30 s, a job that is due
 // 10 s after the restart is skipped.
 //
-// If you would rather risk a repeated run than miss one, pass [redlock.WithLongWindow] to
-// [WithLockOptions]. Despite its name, that option also lets a job run soon after a restart.
+// To let jobs run soon after a restart of Redis, pass [redlock.WithLongWindow] to
+// [WithLockOptions]. Do so only if you would rather risk a repeated run than miss one.
 //
-// A guard can also pause new locks at other times, such as after a failover. If a job is due in
-// such a pause, it is delayed or skipped:
+// A guard can pause new locks, for example after a failover. If a job is due in such a pause, it is
+// delayed or skipped:
 //
 //   - With a [Locker], the job waits for the pause to end, and runs late.
 //   - With an [Elector], the run is skipped and logged if no instance is the leader.
@@ -114,11 +116,12 @@
 // With an [Elector], one instance is the leader and runs all jobs. A leader that steps down does
 // not release its lock at once, but waits out the minimum hold, counted from the start of its last
 // job. Another instance takes over a few round trips after the release. From the moment the leader
-// steps down until that takeover, the other instances get ErrTaken, and no instance runs jobs.
+// steps down until that takeover, the other instances get ErrTaken, and no instance runs jobs, so a
+// run that is due may be missed.
 //
-// A job that is due while the leader changes may therefore not run on any instance. When an
-// instance becomes the leader, it looks at the last run that it skipped while waiting. It logs a
-// warning if that run was due at one of these times:
+// A new leader warns you of a run that all instances may have missed. It checks the last run that
+// it skipped before it became the leader, and logs a warning if that run was due at one of these
+// times:
 //
 //   - in the last half of a minimum hold before the takeover, such as the last 15 s with a minimum
 //     hold of 30 s

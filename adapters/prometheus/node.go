@@ -117,7 +117,8 @@ func (n *nodes) voted(votes []redlock.NodeError) {
 }
 
 // tested learns from a vote in an attempt whether the node can grant. Votes in
-// renewals and releases do not tell: those work under OOM, for example.
+// renewals and releases do not tell: those work under OOM, for example. A reply that the lock is
+// held usually counts as proof of recovery, as a grant does; see node.unwritten for the exception.
 func (n *node) tested(names []string, v *redlock.NodeError, at time.Duration) {
 	switch v.Vote {
 	case redlock.VoteGranted:

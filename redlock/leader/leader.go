@@ -55,8 +55,8 @@ const (
 // Run, but makes it back off: each time lead fails within the first minute of a term, the delay
 // doubles, up to one minute.
 //
-// Run keeps trying even after a permanent failure, such as a missing permission, because somebody
-// may correct the problem on the nodes.
+// Run keeps competing for the lock even after a permanent failure, such as a missing permission,
+// because somebody may correct the problem on the nodes.
 //
 // If a permanent failure has kept this process out of the election altogether, Run returns that
 // failure when ctx ends. If the process has taken part at any time during the call, by leading or
@@ -73,8 +73,8 @@ const (
 // If you have not given the Locker a logger, Run uses [log/slog.Default] and logs less. It writes
 // at most one line a minute, and does not report that another candidate holds the lock.
 //
-// If the logger blocks, Run keeps competing for the leadership, and drops further log messages.
-// However, Run does not return until the blocked call to the logger has finished.
+// If writing a log message blocks, Run keeps competing for the leadership, and drops further log
+// messages. However, Run does not return until the blocked call to the logger has finished.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)

@@ -123,7 +123,7 @@ func (c *Cluster) Addrs() []string {
 // a cluster from [StartPiped], these are "192.0.2.1:6379" and so on, and only [Cluster.Dial] can
 // reach them.
 //
-// Use these addresses for a client such as go-redis, which makes a real DNS lookup for a host name
+// Use NumericAddrs for a client such as go-redis, which makes a real DNS lookup for a host name
 // even if you give it [Cluster.Dial] as its dialer. Such a lookup can crash a test program that
 // uses more than one [testing/synctest] bubble.
 func (c *Cluster) NumericAddrs() []string { return slices.Clone(c.numeric) }

@@ -58,11 +58,12 @@ func (n *Node) Resume() {
 // SetDelay imitates a slow network on the way to the node. Every command that arrives from now on
 // is executed d later. A d of 0 turns the delay off for commands that arrive afterwards.
 //
-// The delays do not add up: commands that arrive together are executed together, and those of one
-// connection keep their order. A delayed command is executed even if its client has closed the
-// connection in the meantime.
+// SetDelay does not make commands wait for each other's delays. Commands that arrive together are
+// executed together, and those of one connection keep their order. A delayed command is executed
+// even if its client has closed the connection in the meantime.
 //
-// The delay stays in effect when the node restarts, as do all faults except [Node.Hang].
+// A delay from SetDelay stays in effect when the node restarts, as do all faults except
+// [Node.Hang].
 func (n *Node) SetDelay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -91,8 +92,8 @@ func (n *Node) SetClock(d time.Duration) {
 // a client sends fails. Each call replaces the previous setting, and an empty msg turns the errors
 // off.
 //
-// To make a command fail inside a Lua script, you must pass its name to SetError. For example,
-// SetError("ERR no permission", "PUBLISH") lets a script run until it tries to publish.
+// Commands that a Lua script calls fail only if you name them in SetError. For example, after
+// SetError("ERR no permission", "PUBLISH"), PUBLISH fails even inside a script.
 func (n *Node) SetError(msg string, commands ...string) {
 	named := make(map[string]struct{}, len(commands))
 	for _, c := range commands {
