@@ -86,10 +86,10 @@
 // If a job's previous run still holds the lock, the next run is skipped with ErrTaken. The previous
 // run may be hung or slow, or may have been delayed by the pause of a guard.
 //
-// An instance logs a warning when it notices that a run has outlasted the minimum hold. For
-// example, with a minimum hold of 30 s, it warns if a run still has its lock 30 s or more after the
-// instance first saw or took that lock. The warning goes to the logger of the redlock.Locker (see
-// [redlock.WithLogger]).
+// An instance logs a warning if it tries to start a job and notices that an earlier run has
+// outlasted the minimum hold. For example, with a minimum hold of 30 s, the instance warns if it
+// finds a run's lock still held 30 s or more after it first saw or took that lock. The warning goes
+// to the logger of the redlock.Locker (see [redlock.WithLogger]).
 //
 // # Restarts and failovers of Redis
 //
