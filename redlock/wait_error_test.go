@@ -28,6 +28,14 @@ func tryFor(t *testing.T, l *redlock.Locker, d time.Duration, name string, opts 
 	return err
 }
 
+// awaitNextAttempt returns within a millisecond of the next attempt that passes the tap.
+func awaitNextAttempt(tap *harness.Wiretap) {
+	for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
+		time.Sleep(time.Millisecond)
+	}
+	synctest.Wait() // The attempt may have begun in this very instant, and not yet have reached every node.
+}
+
 func requireOnlyTheDeadline(t *testing.T, err error) {
 	t.Helper()
 	require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -469,9 +477,7 @@ func TestALateFailureDoesNotReviveAnOutageThatAJoinHasDisproved(t *testing.T) {
 		c.Node(0).SetError("ERR no attempt succeeds")
 		c.Node(1).Hang()
 		defer c.Node(1).Resume()
-		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
-			time.Sleep(ms)
-		}
+		awaitNextAttempt(tap)
 		time.Sleep(ms)
 		c.Node(0).SetError("")
 		cancelFirst()
@@ -503,10 +509,7 @@ func TestASlowNodeDoesNotConfirmAHolderAgain(t *testing.T) {
 		wait(ctx, l, rarely)
 		time.Sleep(350 * ms)
 		wait(t.Context(), l, rarely)
-		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
-			time.Sleep(ms)
-		}
-		synctest.Wait() // The attempt may have begun in this very instant, and not yet have reached every node.
+		awaitNextAttempt(tap)
 		each(c, upTo(3), func(n *redlocktest.Node) { n.SetReplyDelay(60 * ms) })
 		cancel()
 
@@ -551,9 +554,7 @@ func TestALateRefusalConfirmsAHolder(t *testing.T) {
 		wait(ctx, l)
 		time.Sleep(time.Second)
 		wait(t.Context(), l)
-		for attempts := len(tap.Tokens()); len(tap.Tokens()) == attempts; {
-			time.Sleep(ms)
-		}
+		awaitNextAttempt(tap)
 		c.Node(0).SetReplyDelay(60 * ms)
 		cancel()
 
