@@ -31,18 +31,11 @@
 // a minimum hold, counted from the start of the run, even if the run ends sooner. Other instances
 // skip the run when they find that lock on a quorum of nodes.
 //
-// If an instance cannot tell who has a job's lock, as in an outage, it keeps trying for a "retry
-// time". That is two seconds, or half the minimum hold if that is shorter.
-//
-// A job that runs for longer than the minimum hold keeps its lock for up to two seconds (the retry
-// time) after it has finished. Otherwise an instance that is still retrying could get the lock and
-// repeat the job.
-//
 // Choose a minimum hold that meets three conditions:
 //
-//   - It is longer than the retry time plus the largest difference between the instances' start
-//     times, because an instance that comes later repeats the run. For example, if the starts can
-//     be 10 s apart, choose more than 12 s, which is 10 s plus 2 s of retries. Allow for
+//   - It is longer than the largest difference between the instances' start times, plus the time
+//     for which an instance retries in an outage (at most 2 s). Otherwise a late instance repeats
+//     the run. For example, if the starts can be 10 s apart, choose more than 12 s. Allow for
 //     differences between the clocks, and for the time that jobs wait in the queue of
 //     gocron.WithLimitConcurrentJobs. A job counts towards that limit even while it waits for its
 //     lock.
@@ -53,10 +46,9 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], the minimum hold protects against differences between the clocks. If a new
-// leader's clock is behind, it could repeat a job that the old leader has just run. A leader that
-// steps down therefore keeps its lock until the minimum hold has passed, counted from the start of
-// its last job (see [NewElector]).
+// With an [Elector], the minimum hold must cover the differences between the clocks. Otherwise a
+// new leader whose clock is behind can repeat a job that the old leader has just run (see
+// [NewElector]).
 //
 // If you give an [Elector] a minimum hold above 10 s, use the same value on all instances. The TTL
 // of the leader's lock is at least the minimum hold, and the default guard needs all clients of a
@@ -73,30 +65,29 @@
 //
 // # Skipped runs
 //
-// Before each run, gocron asks this package's [Locker] or [Elector] whether it may start the job.
-// If it gets an error, gocron skips the run without logging anything, and does not make up for it
-// later. With a Locker, gocron passes every such error to the job's gocron.AfterLockError listener.
-// There are two kinds of error:
+// If this package's [Locker] or [Elector] returns an error, gocron silently skips the run, and does
+// not make up for it later. With a Locker, gocron passes the error to the job's
+// gocron.AfterLockError listener. There are two kinds of error:
 //
 //   - [redlock.ErrTaken] is the normal case. It means that a quorum of nodes has the lock of
 //     another instance.
 //   - Any other error, usually [redlock.ErrNoQuorum], means that the job may not be running on any
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
-// If a job's previous run still holds the lock, the next run is skipped with ErrTaken. The previous
-// run may be hung or slow, or may have been delayed by the pause of a guard.
+// If a job's previous run still holds the lock, as when it hangs, the next run is skipped with
+// ErrTaken. An instance that notices that the earlier run has outlasted the minimum hold warns
+// through the logger of the redlock.Locker (see [redlock.WithLogger]).
 //
-// An instance logs a warning if it tries to start a job and notices that an earlier run has
-// outlasted the minimum hold. For example, with a minimum hold of 30 s, the instance warns if it
-// finds a run's lock still held 30 s or more after it first saw or took that lock. The warning goes
-// to the logger of the redlock.Locker (see [redlock.WithLogger]).
+// # When a release is not confirmed
+//
+// If the nodes do not confirm the release of a job's lock, the [Locker] logs a warning. The lock
+// may then expire before the minimum hold ends, so a late instance can repeat the run.
 //
 // # Restarts and failovers of Redis
 //
 // After most of the servers have started or restarted, this package's [Locker] skips jobs with an
 // error, because a restart may have erased the lock which shows that a job has already run. This
-// lasts for up to one minimum hold. For example, with a minimum hold of 30 s, a job that is due
-// 10 s after the restart is skipped.
+// lasts for up to one minimum hold.
 //
 // To let jobs run soon after a restart of Redis, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Do so only if you would rather risk a repeated run than miss one.
@@ -113,19 +104,14 @@
 //
 // # When the leader changes
 //
-// With an [Elector], one instance is the leader and runs all jobs. A leader that steps down does
-// not release its lock at once, but waits out the minimum hold, counted from the start of its last
-// job. Another instance takes over a few round trips after the release. From the moment the leader
-// steps down until that takeover, the other instances get ErrTaken, and no instance runs jobs, so a
-// run that is due may be missed.
+// When the leader of an [Elector] steps down, another instance takes over once the minimum hold has
+// passed since the start of the old leader's last job. If the leader crashes, its lock has to
+// expire first. No instance runs jobs in between, so a run that is due may be missed.
 //
-// A new leader warns you of a run that all instances may have missed. It checks the last run that
-// it skipped before it became the leader, and logs a warning if that run was due at one of these
-// times:
-//
-//   - in the last half of a minimum hold before the takeover, such as the last 15 s with a minimum
-//     hold of 30 s
-//   - between a crash of the old leader and the expiry of its lock
+// A new leader logs a warning if all instances may have missed the last run that it skipped. The
+// warning says "probably skipped" after a crash of the old leader, or if the run was due shortly
+// before the takeover. If the run was due earlier in the minimum hold, the warning says that it was
+// skipped unless the new leader's clock is behind.
 //
 // # Keys
 //

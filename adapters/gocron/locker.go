@@ -69,6 +69,10 @@ func (l *Locker) warnIfDueTooSoon(ctx context.Context, job string) {
 }
 
 // jobLock is the lock of one run.
+//
+// An instance that cannot tell who has the lock retries for two seconds, or half the minimum hold
+// if that is shorter. A run that outlasts the minimum hold keeps its lock for up to that long after
+// it has finished, or such an instance could repeat the job.
 type jobLock struct {
 	lock   *redlock.Lock
 	logger *slog.Logger

@@ -23,6 +23,9 @@ const followTimeout = time.Second
 //
 // A question times out after at most [followTimeout]. If the client's read timeout is -2, it never
 // does. If only the write timeout is -2, the question has the client's own read timeout.
+//
+// The Locker asks up to twice a second while it uses locks. A question can keep running after the
+// Locker is closed. Those that never time out can block up to two of the client's connections.
 func follow(client *redis.Client) pool.MovedFunc {
 	// The copy shares the client's connections, so it only shortens the read timeout. A negative timeout turns
 	// deadlines off, for connections that refuse them, as through SSH. Zero is no timeout.

@@ -15,9 +15,7 @@
 //	defer locker.Close()
 //	observer.Track(locker)
 //
-// A Locker can have several observers: pass [redlock.WithObserver] once for each. If you also use
-// adapters/prometheus, and both packages report to Prometheus, read "Beside adapters/prometheus"
-// below.
+// A Locker can have several observers: pass [redlock.WithObserver] once for each.
 //
 // # Spans
 //
@@ -27,9 +25,8 @@
 //	redlock.wait   from the call until the lock was acquired, or the call failed
 //	redlock.hold   from then until the lock was released or lost, or the Locker was closed
 //
-// The Observer creates each span only when it is over, and backdates it to its true start. As a
-// result, no span is ever left open. It also means that the spans of your work under the lock are
-// siblings of redlock.hold, and not its children.
+// A span appears only when it is over. The spans of your work under the lock are therefore siblings
+// of redlock.hold, and not its children.
 //
 // The spans redlock.wait and redlock.hold have the attributes redlock.locker, redlock.names,
 // redlock.shared and redlock.result. Where they apply, they also have redlock.fencing_token and
@@ -68,23 +65,18 @@
 //
 // # Beside adapters/prometheus
 //
-// This package's metrics are modelled on those of adapters/prometheus, but do not include the
-// causes of node errors, or the quorum margin, which is how many more nodes can fail. To use the
-// dashboard and alerts that come with adapters/prometheus, you need the metrics of
-// adapters/prometheus too.
+// The dashboard and alerts of adapters/prometheus need that package's metrics. This package has
+// similar ones, but does not report the causes of node errors, or how many more nodes can fail.
 //
-// When you export this package's metrics to Prometheus, most of them get the same names as those of
-// adapters/prometheus. For example, redlock.acquisitions becomes redlock_acquisitions_total. If
-// both packages observe the same Locker, a sum over such a metric counts each event twice. The
-// dashboard of adapters/prometheus then counts twice too, and some of its alerts fire twice. To
-// avoid that, turn this package's metrics off, and use only its spans:
+// If both this package and adapters/prometheus report a Locker to Prometheus, most of their metrics
+// get the same names. Sums and the dashboard then count each event twice, and some alerts fire
+// twice. To avoid that, turn this package's metrics off, and use only its spans:
 //
 //	import "go.opentelemetry.io/otel/metric/noop"
 //
 //	observer, err := redlockotel.New("orders", redlockotel.WithMeterProvider(noop.NewMeterProvider()))
 //
-// To export the metrics of both this package and adapters/prometheus without a clash of names, give
-// OpenTelemetry's Prometheus exporter a namespace, which it puts in front of each name. A query can
-// also tell them apart by label: the series of this package have the label redlock_locker, and
-// those of adapters/prometheus have the label locker.
+// To keep the metrics of both packages, give OpenTelemetry's Prometheus exporter a namespace. A
+// query can also tell them apart by label: this package sets redlock_locker, and
+// adapters/prometheus sets locker.
 package redlockotel

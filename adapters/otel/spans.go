@@ -127,6 +127,8 @@ func (s *spans) close() {
 	}
 }
 
+// record creates a span that is over, and backdates it to its true start, so none is ever left
+// open.
 func (s *spans) record(name string, of span, end time.Time, r result, attrs ...attribute.KeyValue) {
 	names := make([]string, len(of.names))
 	for i, n := range of.names {

@@ -94,6 +94,9 @@ func (n *nodes) attempted(names []string, votes []redlock.NodeError) {
 }
 
 // failedLate counts the cause of a vote that had not failed yet when its attempt ended.
+//
+// An attempt ends as soon as enough nodes have replied, so a slower node's error arrives only
+// through [Collector.Track].
 func (n *nodes) failedLate(name string, err error) {
 	node := n.get(name)
 	node.errors[fault.Of(err).Kind].Inc()

@@ -35,9 +35,8 @@ const (
 )
 
 // Run competes for the lock on name until ctx ends, and calls lead each time this process wins the
-// lock and so becomes the leader. Run competes again after lead has returned, and also after a lost
-// lock, an outage of the nodes or a suspension of this process. It never calls lead while an
-// earlier call is still running.
+// lock and so becomes the leader. Run competes again after lead has returned, even if the lock was
+// lost. It never calls lead while an earlier call is still running.
 //
 // The context passed to lead is cancelled when this process stops being the leader. lead must then
 // return, because another process may already be leading. If a late write by a former leader would
@@ -51,30 +50,22 @@ const (
 //
 // # Errors and retries
 //
-// After each term, Run waits one second before it competes again. An error from lead does not end
-// Run, but makes it back off: each time lead fails within the first minute of a term, the delay
-// doubles, up to one minute.
+// An error from lead does not end Run. Run normally waits one second before it competes again, and
+// backs off to at most one minute if lead keeps failing.
 //
-// Run keeps competing for the lock even after a permanent failure, such as a missing permission,
-// because somebody may correct the problem on the nodes.
-//
-// If a permanent failure has kept this process out of the election altogether, Run returns that
-// failure when ctx ends. If the process has taken part at any time during the call, by leading or
-// by finding another candidate ahead of it, Run returns nil as usual.
+// Run keeps competing even after a permanent failure, such as a missing permission, because
+// somebody may correct it on the nodes. If such a failure has kept this process out of the election
+// during the whole call, Run returns it when ctx ends.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
 //
 // # Logging
 //
-// Run logs its failures to get the lock, and the errors that lead returns during its term, to the
-// Locker's logger (see [redlock.WithLogger]).
-//
-// If you have not given the Locker a logger, Run uses [log/slog.Default] and logs less. It writes
-// at most one line a minute, and does not report that another candidate holds the lock.
-//
-// If writing a log message blocks, Run keeps competing for the leadership, and drops further log
-// messages. However, Run does not return until the blocked call to the logger has finished.
+// Run logs its failures to get the lock, and the errors that lead returns while it is the leader,
+// to the Locker's logger (see [redlock.WithLogger]). Without one, it writes at most one line a
+// minute to [log/slog.Default]. A logger that blocks does not hold up the election, but keeps Run
+// from returning.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)
@@ -90,6 +81,9 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 }
 
 // compete is the loop of Run.
+//
+// The pause between terms doubles each time lead fails within the first minute of a term. Outages
+// and suspensions of the process do not end the loop.
 func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead func(context.Context, *redlock.Lock) error, opts []redlock.LockOption) error {
 	set := c.locker
 	for pause := usualPause; ; {

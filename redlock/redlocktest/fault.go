@@ -33,8 +33,7 @@ func (f *faults) fails(command string, inner bool) (text string, fails bool) {
 // when Hang is called still finishes.
 //
 // After Resume, the node executes the commands that clients sent while it hung, even if those
-// clients have closed their connections since. A real server does the same, because its kernel has
-// already received the bytes.
+// clients have closed their connections since. So does a real server.
 //
 // Hang has no effect on a node that is stopped or already hangs. A restart ends the hang.
 func (n *Node) Hang() {
@@ -58,9 +57,8 @@ func (n *Node) Resume() {
 // SetDelay imitates a slow network on the way to the node. Every command that arrives from now on
 // is executed d later. A d of 0 turns the delay off for commands that arrive afterwards.
 //
-// SetDelay does not make commands wait for each other's delays. Commands that arrive together are
-// executed together, and those of one connection keep their order. A delayed command is executed
-// even if its client has closed the connection in the meantime.
+// The delays do not add up, and the commands of one connection keep their order. A delayed command
+// is executed even if its client has closed the connection in the meantime.
 //
 // A delay from SetDelay stays in effect when the node restarts, as do all faults except
 // [Node.Hang].
@@ -109,8 +107,7 @@ func (n *Node) SetError(msg string, commands ...string) {
 // packets in one direction only.
 //
 // After DropReplies(false), the node replies again on new connections, and on those that have lost
-// no reply. A connection that has lost a reply stays silent, because TCP never skips part of a
-// stream, and the client would mistake a later reply for the lost one.
+// no reply. A connection that has lost a reply stays silent.
 func (n *Node) DropReplies(on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

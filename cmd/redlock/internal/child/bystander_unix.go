@@ -14,6 +14,9 @@ import (
 // A bystander is a helper in the process group that we share with the command. It gets the signals that go
 // to the whole group, and so tells them from those that were sent to us alone, which we must pass on.
 // Go does not show where a signal has come from.
+//
+// A signal to the whole group can still reach the command twice, if we are starting the command or
+// are handling an earlier signal of the same kind.
 type bystander struct {
 	*helper
 	unread    int           // replies that were too late for their request
