@@ -70,6 +70,9 @@ func (l *Locker) announcePause(m *miss) {
 const defaultLogLimit = time.Second
 
 // closeLog waits for the lines that are queued. A logger that the program has not chosen must not hang it.
+//
+// A separate goroutine writes the log. If more than 1,024 lines are waiting, further lines are
+// dropped, and a later line at level Error says how many.
 func (l *Locker) closeLog() {
 	var limit <-chan time.Time
 	if l.config.Logger == config.DefaultLogger {
