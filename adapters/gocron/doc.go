@@ -74,9 +74,10 @@
 //   - Any other error, usually [redlock.ErrNoQuorum], means that the job may not be running on any
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
-// If a job's previous run still holds the lock, as when it hangs, the next run is skipped with
-// ErrTaken. An instance that notices that the earlier run has outlasted the minimum hold warns
-// through the logger of the redlock.Locker (see [redlock.WithLogger]).
+// If a job's previous run still holds the lock, as when it hangs or a guard's pause has delayed it,
+// the next run is skipped with ErrTaken. An instance that notices that the earlier run has
+// outlasted the minimum hold warns through the logger of the redlock.Locker (see
+// [redlock.WithLogger]).
 //
 // # When a release is not confirmed
 //

@@ -35,8 +35,8 @@ const (
 )
 
 // Run competes for the lock on name until ctx ends, and calls lead each time this process wins the
-// lock and so becomes the leader. Run competes again after lead has returned, even if the lock was
-// lost. It never calls lead while an earlier call is still running.
+// lock and so becomes the leader. Run competes again after lead has returned, and also after a lost
+// lock or an outage. It never calls lead while an earlier call is still running.
 //
 // The context passed to lead is cancelled when this process stops being the leader. lead must then
 // return, because another process may already be leading. If a late write by a former leader would
@@ -63,9 +63,9 @@ const (
 // # Logging
 //
 // Run logs its failures to get the lock, and the errors that lead returns while it is the leader,
-// to the Locker's logger (see [redlock.WithLogger]). Without one, it writes at most one line a
-// minute to [log/slog.Default]. A logger that blocks does not hold up the election, but keeps Run
-// from returning.
+// to the Locker's logger (see [redlock.WithLogger]). If the Locker has none, Run writes at most one
+// line a minute to [log/slog.Default]. A logger that blocks does not hold up the election, but
+// keeps Run from returning.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)
