@@ -102,6 +102,9 @@ func TestEnvironmentsAreSeparateUnlessOnePrefixBeginsWithAnother(t *testing.T) {
 	}
 }
 
+// The manual's table was measured as changes of used_memory on Redis 7.0, with lock names of 18
+// bytes and counter names of 42 bytes. Its figures for the whole process are changes of the
+// resident set size.
 func TestTheManualsMemorySufficesForProcessesWithLocksAndWaiters(t *testing.T) {
 	t.Parallel()
 	const processes, locksOfEach = 40, 50

@@ -77,6 +77,8 @@ groups:
         # A program's margin remembers an error for five minutes, so it needs a sign that the fault lasts: a node is down or
         # paused, the exporter finds an error, errors go on, or the margin stays negative. The last sign is for a process that
         # locks rarely: it has got no lock since an earlier failure, up to a day ago.
+        # The two failures of such a process may come from separate faults. Without the exporter, a
+        # daily job that a different process runs each day can fail unnoticed.
         expr: |
           (max by (locker) (redlock_quorum_margin) < 0 and on (locker) (
             redlock_node_up == 0

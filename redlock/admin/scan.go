@@ -107,6 +107,7 @@ func (s *scan) namesOf(keys []string) (names []string) {
 
 // sift drops and counts the keys of a page that are not certainly locks. It costs one plain command
 // for each, where an inspection would cost a script on every node.
+// A listing without a key prefix or a pattern therefore reads the first 257 bytes of every value.
 func (s *scan) sift(ctx context.Context, names []string) (kept []string, err error) {
 	requests := make([]request, len(names))
 	for i, name := range names {

@@ -32,6 +32,8 @@ type Getter interface {
 // Closing the Redsync waits up to five seconds for calls of p that ignore their context.
 func Through(p Getter) Pool { return through{p} }
 
+// A through borrows the connections of the program's pool. Locks on such connections were measured
+// to be slower than those with redsync.NewAddressPool.
 type through struct{ Getter }
 
 func (t through) Node(int) (pool.Config, error) {

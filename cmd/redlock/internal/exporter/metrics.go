@@ -54,6 +54,8 @@ func (b *Board) Metrics() string {
 		// A cluster can remember several dead members at one address.
 		if m.Seen = ""; !counted[m] {
 			counted[m] = true
+			// Behind a plain address, no metric names a lost replica, because a master reports only
+			// the replicas that are connected.
 			add("redlock_member_state", 1, "{node=%q,member=%q,role=%q,state=%q}", m.Node, shown(m.Addr), m.Role, m.State)
 		}
 	}
