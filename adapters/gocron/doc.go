@@ -46,13 +46,14 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], the minimum hold must cover the differences between the clocks. Otherwise a
-// new leader whose clock is behind can repeat a job that the old leader has just run (see
-// [NewElector]).
+// For an [Elector], the minimum hold is how long a leader keeps its leadership after it has started
+// a job. Make it longer than the differences between the instances' clocks. Otherwise a new leader
+// whose clock is behind can repeat a job that the old leader has just run (see [NewElector]).
 //
-// If you give an [Elector] a minimum hold above 10 s, use the same value on all instances. The TTL
-// of the leader's lock is at least the minimum hold, and the default guard needs all clients of a
-// lock to agree on any TTL above 10 s. Such a TTL also lengthens that guard's pause.
+// If you give an [Elector] a minimum hold above 10 s, use the same value on all instances, or a
+// restart of Redis can give you two leaders. The minimum hold raises the TTL of the leader's lock,
+// and all clients of a lock must agree on any TTL above 10 s. Such a TTL also lengthens the default
+// guard's pause.
 //
 // # Scheduling the same times on all instances
 //
@@ -75,9 +76,8 @@
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
 // If a job's previous run still holds the lock, as when it hangs or a guard's pause has delayed it,
-// the next run is skipped with ErrTaken. An instance that notices that the earlier run has
-// outlasted the minimum hold warns through the logger of the redlock.Locker (see
-// [redlock.WithLogger]).
+// the next run is skipped with ErrTaken. If an instance can tell that the lock belongs to an
+// earlier run, it logs a warning through its redlock.Locker (see [redlock.WithLogger]).
 //
 // # When a release is not confirmed
 //
@@ -86,9 +86,9 @@
 //
 // # Restarts and failovers of Redis
 //
-// After most of the servers have started or restarted, this package's [Locker] skips jobs with an
-// error, because a restart may have erased the lock which shows that a job has already run. This
-// lasts for up to one minimum hold.
+// A restart of Redis may erase the lock which shows that a job has already run. After most of the
+// servers have started or restarted, a [Locker] therefore skips jobs with an error. It runs them
+// again once the servers have been up for as long as the minimum hold.
 //
 // To let jobs run soon after a restart of Redis, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Do so only if you would rather risk a repeated run than miss one.
@@ -105,14 +105,14 @@
 //
 // # When the leader changes
 //
-// When the leader of an [Elector] steps down, another instance takes over once the minimum hold has
-// passed since the start of the old leader's last job. If the leader crashes, its lock has to
-// expire first. No instance runs jobs in between, so a run that is due may be missed.
+// When the leadership of an [Elector] changes, no instance runs jobs for a while, so a run that is
+// due may be missed. A leader that steps down keeps its lock for the minimum hold, counted from the
+// start of its last job. If the leader crashes, its lock has to expire first.
 //
-// A new leader logs a warning if all instances may have missed the last run that it skipped. The
-// warning says "probably skipped" after a crash of the old leader, or if the run was due shortly
-// before the takeover. If the run was due earlier in the minimum hold, the warning says that it was
-// skipped unless the new leader's clock is behind.
+// An instance that becomes the leader logs a warning if a run was due while there may have been no
+// leader. It cannot be certain, because the old leader may still have run the job. The warning
+// therefore says "probably skipped", or that the run was skipped unless this instance's clock is
+// behind.
 //
 // # Keys
 //
@@ -129,10 +129,11 @@
 // gave gocron-redis-lock a key prefix, pass that prefix to [redlock.WithKeyPrefix]. Otherwise do
 // not add one.
 //
-// Until the last instance with gocron-redis-lock is gone, an instance can repeat a run that has
-// just ended, because that library has no minimum hold and ignores the guards. Also expect errors
-// in the log: a new instance cannot tell an old instance's lock from other data, so it logs an
-// error when it skips the job.
+// While some instances still use gocron-redis-lock, a job can be repeated just after a run has
+// ended. That library releases its lock at once, and does not wait for a guard's pause.
+//
+// Also expect errors in the log of the new instances. They cannot tell the lock of
+// gocron-redis-lock from other data, so they log an error whenever they skip a job for it.
 //
 // If some instances use an Elector while others still take a lock for each job, a job can run on
 // both. An Elector locks only the leadership, and ignores the locks of the jobs.

@@ -57,8 +57,9 @@ func (n *Node) Resume() {
 // SetDelay imitates a slow network on the way to the node. Every command that arrives from now on
 // is executed d later. A d of 0 turns the delay off for commands that arrive afterwards.
 //
-// The delays do not add up, and the commands of one connection keep their order. A delayed command
-// is executed even if its client has closed the connection in the meantime.
+// Each command is delayed from its own arrival, so ten commands that arrive together are all
+// executed d later, in their order. A delayed command is executed even if its client has closed the
+// connection in the meantime.
 //
 // A delay from SetDelay stays in effect when the node restarts, as do all faults except
 // [Node.Hang].

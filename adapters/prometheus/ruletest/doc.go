@@ -1,5 +1,5 @@
-// Package ruletest has no code of its own. Its tests run the alert rules and the
-// dashboard of redlockprom with Prometheus's own parser and engine, on what real
-// Lockers show in virtual time. It is a module of its own so that users of
-// redlockprom get none of Prometheus's server.
+// Package ruletest contains only tests. They feed the metrics of real Lockers into Prometheus's own
+// query engine, and check the alert rules and the dashboard of redlockprom against them. The
+// package is a separate module, so that users of redlockprom do not depend on the Prometheus
+// server.
 package ruletest
