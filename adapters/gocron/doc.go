@@ -46,14 +46,15 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// For an [Elector], the minimum hold is how long a leader keeps its leadership after it has started
-// a job. Make it longer than the differences between the instances' clocks. Otherwise a new leader
-// whose clock is behind can repeat a job that the old leader has just run (see [NewElector]).
+// With an [Elector], a leader that steps down keeps its lock for the minimum hold, counted from the
+// start of its last job. Make the hold longer than the differences between the instances' clocks.
+// Otherwise a new leader whose clock is behind can repeat a job that the old leader has just run
+// (see [NewElector]).
 //
 // If you give an [Elector] a minimum hold above 10 s, use the same value on all instances, or a
-// restart of Redis can give you two leaders. The minimum hold raises the TTL of the leader's lock,
-// and all clients of a lock must agree on any TTL above 10 s. Such a TTL also lengthens the default
-// guard's pause.
+// restart or failover of Redis can give you two leaders. The minimum hold raises the TTL of the
+// leader's lock, and the default guard needs all clients of a lock to agree on any TTL above 10 s.
+// Such a TTL also lengthens that guard's pause.
 //
 // # Scheduling the same times on all instances
 //
@@ -87,8 +88,8 @@
 // # Restarts and failovers of Redis
 //
 // A restart of Redis may erase the lock which shows that a job has already run. After most of the
-// servers have started or restarted, a [Locker] therefore skips jobs with an error. It runs them
-// again once the servers have been up for as long as the minimum hold.
+// servers have started or restarted, a [Locker] therefore skips jobs with an error. This lasts for
+// up to one minimum hold, and the skipped runs are not made up for.
 //
 // To let jobs run soon after a restart of Redis, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Do so only if you would rather risk a repeated run than miss one.
@@ -109,10 +110,10 @@
 // due may be missed. A leader that steps down keeps its lock for the minimum hold, counted from the
 // start of its last job. If the leader crashes, its lock has to expire first.
 //
-// An instance that becomes the leader logs a warning if a run was due while there may have been no
-// leader. It cannot be certain, because the old leader may still have run the job. The warning
-// therefore says "probably skipped", or that the run was skipped unless this instance's clock is
-// behind.
+// An instance that becomes the leader logs a warning if the last run that it skipped was due while
+// there may have been no leader. It cannot be certain, because the old leader may still have run
+// the job. The warning therefore says "probably skipped", or that the run was skipped unless this
+// instance's clock is behind.
 //
 // # Keys
 //

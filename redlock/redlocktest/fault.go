@@ -58,8 +58,8 @@ func (n *Node) Resume() {
 // is executed d later. A d of 0 turns the delay off for commands that arrive afterwards.
 //
 // Each command is delayed from its own arrival, so ten commands that arrive together are all
-// executed d later, in their order. A delayed command is executed even if its client has closed the
-// connection in the meantime.
+// executed d later. The commands of one connection keep their order. A delayed command is executed
+// even if its client has closed the connection in the meantime.
 //
 // A delay from SetDelay stays in effect when the node restarts, as do all faults except
 // [Node.Hang].
