@@ -46,15 +46,15 @@
 //     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
 //     hold.
 //
-// With an [Elector], a leader that steps down keeps its lock for the minimum hold, counted from the
-// start of its last job. Make the hold longer than the differences between the instances' clocks.
-// Otherwise a new leader whose clock is behind can repeat a job that the old leader has just run
-// (see [NewElector]).
+// If you use an [Elector], make the minimum hold longer than the differences between the instances'
+// clocks. After a leader has started a job, it does not hand over until the minimum hold has
+// passed. With too short a hold, a new leader whose clock is behind can repeat the job that the old
+// leader has just run (see [NewElector]).
 //
-// If you give an [Elector] a minimum hold above 10 s, use the same value on all instances, or a
-// restart or failover of Redis can give you two leaders. The minimum hold raises the TTL of the
-// leader's lock, and the default guard needs all clients of a lock to agree on any TTL above 10 s.
-// Such a TTL also lengthens that guard's pause.
+// If you give an [Elector] a minimum hold above 10 s, use the same value on all instances.
+// Otherwise a restart or failover of Redis can give you two leaders, because each instance
+// calculates the default guard's pause from its own minimum hold. A longer hold also makes that
+// pause longer.
 //
 // # Scheduling the same times on all instances
 //
@@ -88,8 +88,9 @@
 // # Restarts and failovers of Redis
 //
 // A restart of Redis may erase the lock which shows that a job has already run. After most of the
-// servers have started or restarted, a [Locker] therefore skips jobs with an error. This lasts for
-// up to one minimum hold, and the skipped runs are not made up for.
+// servers have started or restarted, this package therefore skips jobs with an error, if you use
+// its [Locker]. With a minimum hold of 30 s, for example, that lasts for up to 30 s. The skipped
+// runs are not made up for.
 //
 // To let jobs run soon after a restart of Redis, pass [redlock.WithLongWindow] to
 // [WithLockOptions]. Do so only if you would rather risk a repeated run than miss one.
@@ -110,10 +111,10 @@
 // due may be missed. A leader that steps down keeps its lock for the minimum hold, counted from the
 // start of its last job. If the leader crashes, its lock has to expire first.
 //
-// An instance that becomes the leader logs a warning if the last run that it skipped was due while
-// there may have been no leader. It cannot be certain, because the old leader may still have run
-// the job. The warning therefore says "probably skipped", or that the run was skipped unless this
-// instance's clock is behind.
+// When an instance becomes the leader, it checks whether the last run that it skipped fell into the
+// gap between two leaders. If so, it logs a warning that the run was probably missed. It cannot be
+// certain, because the old leader may still have run the job, for example if the two instances'
+// clocks differ.
 //
 // # Keys
 //
@@ -130,11 +131,13 @@
 // gave gocron-redis-lock a key prefix, pass that prefix to [redlock.WithKeyPrefix]. Otherwise do
 // not add one.
 //
-// While some instances still use gocron-redis-lock, a job can be repeated just after a run has
-// ended. That library releases its lock at once, and does not wait for a guard's pause.
+// While some instances still use gocron-redis-lock, a job can run twice. That library releases the
+// lock as soon as a run has ended, so an instance that is slightly late can run the job again. It
+// also ignores the guard's pause after a restart.
 //
-// Also expect errors in the log of the new instances. They cannot tell the lock of
-// gocron-redis-lock from other data, so they log an error whenever they skip a job for it.
+// Also expect errors in the log of the new instances. If an old instance holds a job's lock, a new
+// instance skips the job as it should. But it does not recognize the old library's key, so it logs
+// an error too.
 //
 // If some instances use an Elector while others still take a lock for each job, a job can run on
 // both. An Elector locks only the leadership, and ignores the locks of the jobs.

@@ -7,11 +7,9 @@
 //	})
 //
 // The leader is the holder of an ordinary lock, and its term is the time for which it holds that
-// lock. You can therefore use the tools for locks:
-// [github.com/redquorum/go-redlock/redlock/admin.Admin.Inspect] tells you who leads, and
-// [github.com/redquorum/go-redlock/redlock/admin.Admin.Watch] reports changes of leader, as the
-// example shows. For metrics, the observer of the Locker receives the beginning and the end of each
-// term.
+// lock. You can therefore use the tools of package [github.com/redquorum/go-redlock/redlock/admin]:
+// its Inspect tells you who leads, and its Watch reports changes of leader, as the example shows.
+// For metrics, the observer of the Locker receives the beginning and the end of each term.
 package leader
 
 import (
@@ -53,19 +51,19 @@ const (
 // An error from lead does not end Run. Run normally waits one second before it competes again, and
 // backs off to at most one minute if lead keeps failing.
 //
-// Run keeps competing even after a permanent failure, such as a missing permission, because
-// somebody may correct it on the nodes. If such a failure has kept this process out of the election
-// during the whole call, Run returns it when ctx ends.
+// Run does not give up after a permanent failure, such as a missing permission, because somebody
+// may correct it on the nodes. It keeps retrying until ctx ends. If the failure has lasted from the
+// start of the call until then, Run returns it as its error.
 //
 // Run returns [redlock.ErrConfig] if the name or an option is invalid. It returns
 // [redlock.ErrClosed] after [redlock.Locker.Shutdown] or [redlock.Locker.Close].
 //
 // # Logging
 //
-// Run logs its failures to get the lock, and the errors that lead returns while it is the leader,
-// to the Locker's logger (see [redlock.WithLogger]). If the Locker has none, Run writes at most one
-// line a minute to [log/slog.Default]. A logger that blocks does not hold up the election, but
-// keeps Run from returning.
+// Run logs to the Locker's logger (see [redlock.WithLogger]) when it fails to get the lock, and
+// when your function returns an error during its term. If the Locker has no logger, Run writes at
+// most one line a minute to [log/slog.Default]. A logger that blocks does not hold up the election,
+// but keeps Run from returning.
 func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx context.Context, term *redlock.Lock) error, opts ...redlock.LockOption) error {
 	name = strings.Clone(name) // The log may be written after Run has returned.
 	set := node.SetOf(locker)

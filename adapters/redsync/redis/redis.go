@@ -1,7 +1,7 @@
 // Package redis defines the interfaces through which
-// [github.com/redquorum/go-redlock/adapters/redsync] reaches a Redis server. It replaces redsync's
-// package of the same name. The interfaces are those of redsync, except that [Pool] has one more
-// method, which lets the locks open connections of their own.
+// [github.com/redquorum/go-redlock/adapters/redsync] reaches a Redis server. Import it in place of
+// redsync's own package redis. The interfaces are the same, except that [Pool] has one more method,
+// from which the adapter learns how to open its own connections.
 package redis
 
 import (
