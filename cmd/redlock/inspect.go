@@ -11,9 +11,9 @@ import (
 )
 
 // newInspect returns the command inspect. It reads the permits of a semaphore in batches, and stops
-// at the first batch in which all are free. Its list of readers is also incomplete if a node has
-// lost track of some, as after the lock's slot has moved; break then removes the unlisted ones too.
-// A node whose readers cannot be read, because of an ACL or a moving slot, counts as failed.
+// at the first batch in which all are free. Its list of readers is incomplete if a node has lost
+// track of some, as after the lock's slot has moved; break then removes the unlisted ones too. A
+// node whose readers cannot be read, because of an ACL or a moving slot, counts as failed.
 func newInspect(after rest) *cli.Command {
 	return &cli.Command{
 		Name:      "inspect",

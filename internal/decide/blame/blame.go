@@ -9,12 +9,10 @@
 // itself stalled for so long cannot always tell this from servers that hang, and on a machine without
 // any spare CPU, even the node timeout can pass.
 //
-// Measured against 0.17.0, this rule sometimes gives only the context's error where that version
-// gave a reason. It does so for fewer than 1 % of the ErrTaken errors where another client held the
-// lock, and for a third of those where others were only trying to get it. It also does so for up to
-// 5 % of the ErrNoQuorum errors of calls that wait about one round trip for nodes that refuse every
-// attempt. Of callers that wait two or three round trips for a lock that stays free, a tenth get
-// only their context's error.
+// This rule sometimes gives only the context's error, without a reason. That is rare if another
+// client held the lock, and common if others were only trying to get it. It can also happen to a
+// call that waits about one round trip for nodes that refuse every attempt. Of callers that wait
+// two or three round trips for a lock that stays free, a tenth get only their context's error.
 package blame
 
 import (

@@ -24,8 +24,8 @@ import (
 var files embed.FS
 
 const (
-	// A guard's pause is polled separately (see probeEvery), and usually shows within about three
-	// seconds.
+	// checkEvery does not apply to a guard's pause, which is polled separately (see probeEvery) and
+	// usually shows within about three seconds.
 	checkEvery = 15 * time.Second // as often as Prometheus usually looks
 	viewEvery  = time.Second
 	writeLimit = 10 * time.Second // after which a viewer that does not read is cut off
