@@ -147,8 +147,8 @@ func TestCtrlZRightAfterFgIsNotLost(t *testing.T) {
 "$R" run job -- sh -c 'trap attended=yes USR1; kill -USR1 $PPID; until [ "$attended" ]; do sleep 0.05; done
 	for i in $(seq 20); do kill -TSTP 0; done; exit 4'
 `+strings.Repeat("echo stopped with $?; fg >/dev/null\n", rounds)+"exit $?")
-	assert.Equal(t, 4, p.status())
 	screen.await("stopped with 147", rounds)
+	assert.Equal(t, 4, p.status())
 }
 
 // Another run in the group stops it once more, like the first program of this pipeline. That comes while
@@ -182,10 +182,9 @@ round() {
 	kill -TSTP $redlock; until stopped $redlock; do sleep 0.01; done
 	kill -CONT $redlock; sleep 0.05; runs $command && runs $redlock
 }
-rounds=0; while [ $rounds -lt 20 ] && round; do rounds=$((rounds + 1)); done
-echo "continued $rounds times"; kill -KILL -$redlock`)
-	screen.await("times", 1)
-	assert.Contains(t, screen.shown.String(), "continued 20 times")
+rounds=0; while [ $rounds -lt 20 ] && round; do rounds=$((rounds + 1)); echo "both continued"; done
+kill -KILL -$redlock`)
+	screen.await("both continued", 20)
 	assert.Equal(t, 0, p.status())
 }
 

@@ -78,11 +78,14 @@ func (s *terminal) send(text string) {
 	require.NoError(s.t, err)
 }
 
-// await waits until something is shown, so many times.
+// await waits until something is shown, so many times. Each time has its own limit, because many rounds
+// of a script can exceed one limit on a busy machine.
 func (s *terminal) await(text string, times int) {
 	s.t.Helper()
-	require.Eventually(s.t, func() bool { return strings.Count(s.shown.String(), text) >= times }, eventually, 10*time.Millisecond,
-		"%d × %q in:\n%s", times, text, &printed{s})
+	for earlier := range times {
+		require.Eventually(s.t, func() bool { return strings.Count(s.shown.String(), text) > earlier }, eventually, 10*time.Millisecond,
+			"%d × %q in:\n%s", times, text, &printed{s})
+	}
 }
 
 // printed shows the terminal when the message is made.
