@@ -1,5 +1,5 @@
-// Command plain passes no option: it calls New with its arguments, or NewFromEnv if it has none. It
-// reads the requests "try", "release" and "valid" for one lock, and answers as ../peer.go does.
+// Command plain passes no option: it calls New with its arguments. It reads the
+// requests "try", "release" and "valid" for one lock, and answers as ../peer.go does.
 package main
 
 import (
@@ -18,15 +18,8 @@ type reply struct {
 	Error string
 }
 
-func open() (*redlock.Locker, error) {
-	if len(os.Args) > 1 {
-		return redlock.New(os.Args[1:])
-	}
-	return redlock.NewFromEnv()
-}
-
 func main() {
-	locker, err := open()
+	locker, err := redlock.New(os.Args[1:])
 	if err != nil {
 		log.Fatal(err)
 	}
