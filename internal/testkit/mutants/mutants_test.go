@@ -1,8 +1,11 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -30,14 +33,19 @@ func TestTheNextHuntBeginsWithTheTestThatCaughtTheMutant(t *testing.T) {
 	require.Equal(t, map[string]catcher{"a": {"./pool", "TestA"}}, readTable(path))
 }
 
-func TestEveryMutantStillApplies(t *testing.T) {
+// A hunt checks all of its mutants before it tries one, so CI demands this of the others too.
+func TestEveryMutantOfTheSafetyArgumentStillApplies(t *testing.T) {
 	tree, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	all, err := mutants(tree)
 	require.NoError(t, err)
-	require.NotEmpty(t, all)
+	argument, err := os.ReadFile(filepath.Join(tree, "docs", "internals", "safety-argument.md"))
+	require.NoError(t, err)
+	cited := slices.DeleteFunc(all, func(m mutant) bool { return !strings.Contains(string(argument), "/"+m.name+".patch") })
+	require.NotEmpty(t, cited)
+
 	patched := regexp.MustCompile(`(?m)^\+\+\+ b/(\S+)`)
-	for _, m := range all {
+	for _, m := range cited {
 		for _, file := range patched.FindAllStringSubmatch(m.text, -1) {
 			assert.FileExists(t, filepath.Join(tree, file[1])) // The test cache does not see what git reads.
 		}
