@@ -19,6 +19,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
 // quarantine is how long the restart guard keeps a node from granting.
@@ -47,7 +48,6 @@ func TestARestartedNodeAbstainsFromGrantingOnly(t *testing.T) {
 		for r.clock.Elapsed() < restarted+quarantine(guard) {
 			result := r.call(t, acquire("other", "token"))
 			require.ErrorIs(t, result.Err, pool.ErrRestarted)
-			require.Equal(t, pool.Never, result.Sent)
 			require.EqualValues(t, 1, r.mustCall(t, renew()))
 			require.EqualValues(t, 0, r.mustCall(t, release("other")))
 			time.Sleep(100 * time.Millisecond)
@@ -230,7 +230,7 @@ func TestTheRestartGuardNeedsInfoAndSaysSo(t *testing.T) {
 		f := serve(t, &fake{info: func(int) string { return "-" + denied + "\r\n" }})
 		r := f.rig(t, withRestartGuard(time.Second))
 		result := r.call(t, acquire("key", "token"))
-		require.ErrorContains(t, result.Err, "restart guard")
+		require.ErrorContains(t, result.Err, "the guard cannot work")
 		require.ErrorContains(t, result.Err, denied)
 		assert.Equal(t, pool.Never, result.Sent)
 		assert.True(t, pool.Permanent(result.Err))
@@ -328,63 +328,6 @@ func TestTheRestartGuardChecksTheServerAfterNOSCRIPT(t *testing.T) {
 			require.ErrorIs(t, f.rig(t, withRestartGuard(time.Minute)).call(t, acquire("key", "token")).Err, want)
 		})
 	}
-}
-
-func TestBehindAProxyTheRepliesOfASuccessorDoNotProlongItsPause(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var restarted atomic.Bool
-		f := serve(t, &fake{
-			info: func(n int) string { return info([]string{"one", "two"}[min(n-1, 1)], 7) },
-			handle: func(n int, _ net.Conn, args []string) string {
-				if n == 1 && args[0] == "EVALSHA" && restarted.Load() {
-					return "-NOSCRIPT\r\n"
-				}
-				return ":1\r\n"
-			},
-		})
-		f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 4); return true }
-		r := f.rig(t, withRestartGuard(4*time.Second))
-		r.mustCall(t, renew())
-		time.Sleep(8 * time.Second) // The successor starts, and loads its data.
-		restarted.Store(true)
-		r.mustCall(t, release("key"))
-		time.Sleep(timeout)
-		r.mustCall(t, acquire("key", "token"))
-	})
-}
-
-// After LOADING, no later reply on that connection shows that the old server has run until then.
-func TestBehindAProxyASuccessorThatLoadsItsDataIsNotTakenForTheOldServer(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := serve(t, &fake{
-			info: func(n int) string { return info([]string{"one", "two"}[min(n-1, 1)], 7) },
-			handle: func(_ int, _ net.Conn, args []string) string {
-				switch {
-				case slices.Contains(args, "early"):
-					return "-LOADING Redis is loading the dataset in memory\r\n"
-				case slices.Contains(args, "list"):
-					return "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
-				}
-				return ":1\r\n"
-			},
-		})
-		f.opened = func(n int, _ net.Conn) bool { time.Sleep(time.Duration(n-1) * timeout / 4); return true }
-		r := f.rig(t, withRestartGuard(4*time.Second))
-		r.mustCall(t, renew())
-		time.Sleep(8 * time.Second) // The successor starts, and loads its data for longer than the quarantine.
-
-		b := newBox()
-		for id, key := range []string{"early", "list", "key"} { // They are all in flight before the first reply.
-			require.NoError(t, r.Enqueue(pool.Call{Script: release(key), To: b, Node: id, Began: r.clock.Elapsed()}))
-		}
-		r.Flush()
-		time.Sleep(timeout)
-
-		require.Equal(t, "two", r.Stat().Identity.RunID)
-		r.mustCall(t, acquire("key", "token"))
-	})
 }
 
 func TestALateGrantCountsOnlyAfterANewProof(t *testing.T) {
@@ -526,16 +469,19 @@ func TestTheTrialOfTheFailoverGuardReachesAPlainServer(t *testing.T) {
 	})
 }
 
-func TestARestartThatIsNoticedLateCountsFromTheServersStart(t *testing.T) {
+func TestARestartThatIsNoticedLateBeginsNoSecondPause(t *testing.T) {
 	const guard = 10 * time.Second
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		node, r := embedded(t, withRestartGuard(guard))
+		cluster := redlocktest.StartPiped(t, 1)
+		node, options := cluster.Node(0), []option{withRestartGuard(guard), withDialer(cluster.Dial)}
+		r, other := newRig(t, node.Addr(), options...), newRig(t, node.Addr(), options...)
 		r.mustCall(t, release("key"))
 		time.Sleep(time.Minute)
 		node.DropConnections() // The pool goes idle.
 		time.Sleep(time.Minute)
 		require.NoError(t, node.RestartEmpty())
+		other.mustCall(t, release("key")) // It begins the marker's pause.
 
 		time.Sleep(quarantine(guard) - time.Millisecond)
 		require.ErrorIs(t, r.call(t, acquire("key", "token")).Err, pool.ErrRestarted)

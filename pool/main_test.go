@@ -315,8 +315,13 @@ func (f *fake) converse(n int, conn net.Conn) {
 			answer = ":1\r\n"
 			if isEcho(args) {
 				answer = cmp.Or(f.echo, bulk(args[4]))
+			} else if readsMarker(args) {
+				answer = "*2\r\n:0\r\n" + bulk("id")
 			} else if f.handle != nil {
 				answer = f.handle(n, conn, args)
+			}
+			if last := len(args) - 1; args[last] == "own-pause" && strings.HasPrefix(answer, ":") {
+				answer = fmt.Sprintf("-PAUSED %s %s\r\n", args[last-2], args[last-1])
 			}
 		}
 		_, _ = io.WriteString(conn, answer)
@@ -325,6 +330,12 @@ func (f *fake) converse(n int, conn net.Conn) {
 
 // isEcho reports whether a command is the script with which the dialer tests a proxy.
 func isEcho(args []string) bool { return args[0] == "EVAL" && args[1] == "return(ARGV[1])" }
+
+// readsMarker reports whether a command is the restart guard's check of its marker. A fake's marker never
+// pauses it, so it obeys only the pause that a call names.
+func readsMarker(args []string) bool {
+	return args[len(args)-1] == "shown" && scripts.IsGuardMarker(args[3])
+}
 
 func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 

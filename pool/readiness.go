@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/poolhooks"
-	"github.com/redquorum/go-redlock/internal/refusal"
 )
 
 // gauge lets [poolhooks.ReadinessOf] call [Pool.readiness], which is no promise to programs.
@@ -20,21 +19,15 @@ func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
 	if p.state == Suspect {
 		r.Failure = p.cause
 	}
-	if guarded := p.config.RestartGuard > 0 || p.config.FailoverGuard > 0; guarded && p.restart.knowsStart {
-		r.KnowsStart, r.StartedAt = true, p.restart.startedAt
-	}
-
-	// Until there is a connection, nothing is known of the server's age.
-	if left := p.restart.left(now, p.guards(covered).Restart); left > 0 && p.link != nil && !p.link.Server.Exempt() {
-		r.Pause, r.Refusal = left, &refusal.RestartedError{Left: left}
-		return r
+	if p.guarded() && p.newcomer.knowsStart {
+		r.KnowsStart, r.StartedAt = true, p.newcomer.startedAt
 	}
 
 	if last := p.pause.refused; last != nil {
-		r.Pause = max(last.began+p.pauseLength(last.evicted, covered)-now, 0)
+		r.Pause = max(last.began+p.guard(covered).Pause-now, 0)
 		r.Refusal, r.Refuses = &PausedError{r.Pause}, true
 		if last.evicted {
-			r.Refusal = p.evictedError(r.Pause)
+			r.Refusal = evictedError(r.Pause)
 		}
 	}
 	return r

@@ -2,6 +2,7 @@ package pool_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -145,6 +146,10 @@ func storm(t *testing.T, node *redlocktest.Node, r *rig, seed uint64) {
 		case pool.Maybe:
 			require.Error(t, result.Err)
 		case pool.Answered:
+			if errors.Is(result.Err, pool.ErrRestarted) {
+				require.False(t, executed, "call %d has set its key in a pause", id)
+				break
+			}
 			require.NoError(t, result.Err)
 			require.True(t, executed || releases(id), "call %d", id)
 		}

@@ -56,7 +56,7 @@ func TestNewFromEnvNamesTheVariableThatItRefuses(t *testing.T) {
 		{"RESTART_GUARD=20", nil, "REDLOCK_RESTART_GUARD: missing unit"},
 		{"RESTART_GUARD=-1s", nil, "REDLOCK_RESTART_GUARD=-1s: not between"},
 		{"NO_GUARD=perhaps", nil, "REDLOCK_NO_GUARD: want true or false"},
-		{"RESTART_GUARD=10s;FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing without REDLOCK_FAILOVER_GUARD"},
+		{"RESTART_GUARD=0;FAILOVER_DELAY=20s", nil, "REDLOCK_FAILOVER_DELAY=20s: it protects nothing without REDLOCK_FAILOVER_GUARD"},
 		{"NODE_TIMEOUT=0", nil, "REDLOCK_NODE_TIMEOUT=0s: not between"},
 		{"TTL=1ms", nil, "REDLOCK_TTL: not between"},
 		{"TTL=10s REDLOCK_PASSWORD=hunter2", nil, "REDLOCK_TTL: want a duration"},
@@ -110,12 +110,25 @@ func TestOptionsOfNewFromEnvFillGapsAndPrevailForLocks(t *testing.T) {
 	assert.Equal(t, "code:", c.KeyPrefix)
 }
 
-func TestWithoutATTLNewFromEnvHasThatOfTheCommand(t *testing.T) {
+func TestEveryConstructorHasTheSameDefaultTTL(t *testing.T) {
 	export(t, "NODES=a:1")
-	assert.Equal(t, redlock.DefaultTTL, node.SetOf(lockerFromEnv(t)).Lock.TTL)
-	assert.Equal(t, 30*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithoutGuard())).Lock.TTL)
-	assert.Equal(t, 30*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithRestartGuard(0))).Lock.TTL)
-	assert.Equal(t, 2*time.Second, node.SetOf(lockerFromEnv(t, redlock.WithRestartGuard(2*time.Second))).Lock.TTL)
+	for _, test := range []struct {
+		guard redlock.Option
+		want  time.Duration
+	}{
+		{redlock.WithFailoverDelay(0), redlock.DefaultTTL},
+		{redlock.WithoutGuard(), redlock.DefaultTTL},
+		{redlock.WithRestartGuard(0), redlock.DefaultTTL},
+		{redlock.WithFailoverGuard(time.Minute), redlock.DefaultTTL},
+		{redlock.WithRestartGuard(2 * time.Second), 2 * time.Second},
+	} {
+		l, err := redlock.New([]string{"a:1"}, test.guard)
+		require.NoError(t, err)
+		assert.Equal(t, test.want, node.SetOf(l).Lock.TTL)
+		assert.Equal(t, test.want, node.SetOf(lockerFromEnv(t, test.guard)).Lock.TTL)
+		require.NoError(t, l.Close())
+	}
+
 	export(t, "NODES=a:1", "FAILOVER_GUARD=1m", "PREVIOUS_NODES=b:1", "PREVIOUS_KEY_PREFIX=", "PREVIOUS_FAILOVER_GUARD=5s")
 	assert.Equal(t, 5*time.Second, node.SetOf(lockerFromEnv(t)).Lock.TTL)
 }

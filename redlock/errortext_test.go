@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -58,14 +57,14 @@ func TestTheErrorOfAnInterruptedWaitBeginsWithTheCauseOfTheContext(t *testing.T)
 
 func TestACauseThatNodesShareIsGivenOnceEvenIfTheirTimesDiffer(t *testing.T) {
 	err := &redlock.QuorumError{Op: "acquire", Names: []string{job}, Outcome: redlock.ErrNoQuorum, Quorum: 3, Nodes: []redlock.NodeError{
-		{Addr: "a", Err: &refusal.RestartedError{Left: 11500 * time.Millisecond}},
+		{Addr: "a", Err: &pool.PausedError{Left: 11500 * time.Millisecond}},
 		{Addr: "b", Err: &pool.PausedError{Left: 1500 * time.Millisecond}},
-		{Addr: "c", Err: &refusal.RestartedError{Left: 2 * time.Second}},
+		{Addr: "c", Err: &pool.PausedError{Left: 2 * time.Second}},
 		{Addr: "d", Err: &pool.PausedError{Left: time.Minute}},
-		{Addr: "e", Err: &refusal.RestartedError{Left: 5 * time.Second}},
+		{Addr: "e", Err: &pool.PausedError{Left: 5 * time.Second}},
 	}}
-	require.EqualError(t, err, "redlock: the restart guard pauses new locks for another 2s to 12s, since the node may have forgotten some (a, c, e); "+
-		`the failover guard pauses new locks for another 2s to 1m0s, after a failover, a restart or its first use (b, d); cannot acquire "job"`)
+	require.EqualError(t, err, "redlock: the guard pauses new locks for another 2s to 1m0s, "+
+		`after a restart, a flush, a failover or the first use of the server (a, b, c, d, e); cannot acquire "job"`)
 }
 
 func TestACauseThatNodesShareIsGivenOnceWithTheAddressesOfTheirNames(t *testing.T) {

@@ -176,7 +176,7 @@ func TestThePauseOfAMarkerOfFormat3GoesOn(t *testing.T) {
 
 		var refusal *redlock.QuorumError
 		require.ErrorAs(t, err, &refusal)
-		require.Equal(t, 59*time.Minute+4*time.Second, refusal.Pause.Round(time.Second))
+		require.Equal(t, 59*time.Minute+8*time.Second, refusal.Pause.Round(time.Second))
 	})
 }
 
@@ -210,7 +210,7 @@ func TestATermOfFormat5BeginsNoFurtherPause(t *testing.T) {
 				require.NoError(t, err)
 				state, err := scripts.ParseGuard(reply)
 				require.NoError(t, err)
-				require.Equal(t, scripts.GuardState{ReplicationID: id}, state)
+				require.Equal(t, scripts.GuardState{ID: id}, state)
 			})
 		})
 	}

@@ -159,13 +159,13 @@ func TestNewWarnsOfADefaultTTLThatItsGuardRefuses(t *testing.T) {
 		var log bytes.Buffer
 		c := newCluster(t, 1)
 		logger, guard := redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))), redlock.WithRestartGuard(5*time.Second)
-		require.NoError(t, newLocker(t, c, logger, guard, redlock.WithTTL(5*time.Second)).Close())
-		a, err := admin.New(c.Addrs(), logger, guard)
+		require.NoError(t, newLocker(t, c, logger, guard).Close())
+		a, err := admin.New(c.Addrs(), logger, guard, redlock.WithTTL(10*time.Second))
 		require.NoError(t, err)
 		require.NoError(t, a.Close())
 		require.Empty(t, log.String(), "the TTL fits, or no lock uses it")
 
-		require.NoError(t, newLocker(t, c, logger, guard).Close())
+		require.NoError(t, newLocker(t, c, logger, guard, redlock.WithTTL(10*time.Second)).Close())
 		require.Regexp(t, `level=WARN .*WithRestartGuard\(5s\).*WithTTL\(10s\)`, log.String())
 	})
 }

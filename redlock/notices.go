@@ -12,7 +12,7 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// This file tells of the default guard, to a user who may never have heard of it.
+// This file tells of the guard, to a user who may never have heard of it.
 
 // warnedOfVariable keeps a program that makes a Locker for each lock from flooding its log.
 var warnedOfVariable atomic.Bool
@@ -44,14 +44,14 @@ type pauseNotice struct{ until atomic.Int64 }
 // longestSilence bounds that time, since the caller that was logged may give up, and another begin to wait.
 const longestSilence = time.Minute
 
-// announcePause logs that a caller waits for a pause of the default guard. However many callers wait, and
+// announcePause logs that a caller waits for a pause. However many callers wait, and
 // however often the pause begins again, there is no further line before the end that this one names, or for a minute.
 //
 // The pools log pauses too, but not that a longer lock must wait for longer.
 func (l *Locker) announcePause(m *miss) {
 	now, silentUntil := l.now(), l.pauseNotice.until.Load()
 	next := min(m.pauseEnd+pauseSlack, now+longestSilence)
-	if m.wayOut == "" || int64(now) < silentUntil || !l.pauseNotice.until.CompareAndSwap(silentUntil, int64(next)) {
+	if int64(now) < silentUntil || !l.pauseNotice.until.CompareAndSwap(silentUntil, int64(next)) {
 		return
 	}
 
@@ -63,7 +63,7 @@ func (l *Locker) announcePause(m *miss) {
 	}
 
 	log := cmp.Or(l.config.Alarms, l.log)
-	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", m.quorumError().remedy())
+	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", cmp.Or(m.quorumError().remedy(), refusal.PauseRemedy("")))
 }
 
 // defaultLogLimit is how long Close waits for the default logger, which blocks if nobody reads standard error.

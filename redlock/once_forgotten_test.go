@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -21,6 +22,12 @@ import (
 func forgetOn(t *testing.T, c *redlocktest.Cluster, nodes int) {
 	t.Helper()
 	each(c, upTo(nodes), func(n *redlocktest.Node) { require.NoError(t, n.RestartEmpty()) })
+}
+
+// notice lets another client find the restarted nodes, which begins their pause.
+func notice(t *testing.T, c *redlocktest.Cluster) {
+	t.Helper()
+	harness.Warm(t, plainLocker(t, c, c.Addrs()))
 }
 
 func requireForgotten(t *testing.T, ran bool, err error) {
@@ -92,6 +99,7 @@ func TestOneRestartOfThreeCostsACrowdNoRun(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, j := newCluster(t, 3), new(cronJob)
 		forgetOn(t, c, 1)
+		notice(t, c)
 		time.Sleep(window / 2)
 		c.Node(2).Set(job, token.New("loser", 3), window+windowWait)
 		j.requireRuns(t, plainLocker(t, c, c.Addrs()), true)
@@ -102,12 +110,43 @@ func TestANodeThatHangsBesideAYoungOneCostsNoRun(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
 		forgetOn(t, c, 1)
+		notice(t, c)
 		time.Sleep(window / 2)
 		c.Node(1).Hang()
 
 		ran, err := new(cronJob).once(t, plainLocker(t, c, c.Addrs()), redlock.WithMaxWait(redlock.DefaultNodeTimeout))
 		require.NoError(t, err)
 		require.True(t, ran)
+	})
+}
+
+// The restarted node begins its pause only now, so the callers must settle their tie on the other two.
+func TestACrowdThatIsTheFirstToSeeARestartRunsItsJob(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 3), new(cronJob)
+		forgetOn(t, c, 1)
+		time.Sleep(window / 2)
+
+		var callers sync.WaitGroup
+		for range 8 {
+			l := plainLocker(t, c, c.Addrs())
+			callers.Go(func() {
+				_, err := j.once(t, l)
+				assert.NoError(t, err)
+			})
+		}
+		callers.Wait()
+		require.EqualValues(t, 1, j.runs.Load())
+	})
+}
+
+func TestAJobWaitsOutThePauseOfAYoungNodeIfAnotherHangs(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		forgetOn(t, c, 1)
+		time.Sleep(window / 2)
+		c.Node(1).Hang()
+		new(cronJob).requireRuns(t, plainLocker(t, c, c.Addrs()), true)
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -234,7 +235,11 @@ func TestASkipForAnEarlierRunIsLogged(t *testing.T) {
 
 // Two calls wait out the same pause, and either may win.
 func TestARunThatIsLostInAPauseIsLogged(t *testing.T) {
-	for range 20 {
+	rounds := 20
+	if testing.Short() || harness.Raced {
+		rounds = 2
+	}
+	for range rounds {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder
 			c, j := newCluster(t, 1), new(cronJob)
@@ -445,6 +450,7 @@ func TestAReplicaWithALongerPauseDoesNotRepeatTheJob(t *testing.T) {
 				c, j := newCluster(t, 1), new(cronJob)
 				old := coldLocker(t, c, redlock.WithTTL(guardedTTL), redlock.WithRestartGuard(68*time.Second))
 				require.NoError(t, c.Node(0).RestartEmpty())
+				harness.Warm(t, old)
 				time.Sleep(65 * time.Second) // Its pause lasts 20 s more, whereas the other's is over.
 
 				var replicas sync.WaitGroup

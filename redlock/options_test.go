@@ -163,7 +163,7 @@ func TestOptionsOfNewThatMakeNoSenseAreRefused(t *testing.T) {
 }
 
 func TestAllOptionsThatAreWrongAreNamedTogether(t *testing.T) {
-	_, err := redlock.New(threeNodes, redlock.WithRestartGuard(time.Minute), redlock.WithFailoverDelay(time.Minute))
+	_, err := redlock.New(threeNodes, redlock.WithRestartGuard(0), redlock.WithFailoverDelay(time.Minute))
 	refused(t, err, "WithFailoverDelay(1m0s)", "without WithFailoverGuard")
 
 	_, err = redlock.New(threeNodes, redlock.WithNodeTimeout(-1), redlock.WithOwner("\n"))

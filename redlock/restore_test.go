@@ -178,9 +178,8 @@ func TestAKeyIsNotRestoredOnAServerThatOnlyThisClientPauses(t *testing.T) {
 	})
 }
 
-// With a guard of 10 s, that margin is 4 s, and the drift is taken off the other 6 s.
-func TestRestoringLeavesTheMarginForASecondFailover(t *testing.T) {
-	for after, want := range map[time.Duration]error{5000 * time.Millisecond: nil, 5100 * time.Millisecond: redlock.ErrLost} {
+func TestUnderAnExplicitGuardAKeyIsRestoredForAsLongAsItsLockIsValid(t *testing.T) {
+	for after, want := range map[time.Duration]error{8300 * time.Millisecond: nil, 8400 * time.Millisecond: redlock.ErrLost} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 1)
 			l := coldLocker(t, c, bothGuards["failover guard"])

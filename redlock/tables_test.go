@@ -38,10 +38,10 @@ func settingsOf(t *testing.T, variables []string) *config.Locker {
 }
 
 func TestTheTableOfVariablesHasEachOneWithItsDefault(t *testing.T) {
-	unset, unguarded := settingsOf(t, nil), settingsOf(t, []string{"FAILOVER_GUARD=0"})
+	unset := settingsOf(t, nil)
 	assert.Equal(t, redlock.DefaultTTL, unset.Lock.TTL)
 	defaults := map[string][]time.Duration{
-		"REDLOCK_TTL":              {unset.Lock.TTL, unguarded.Lock.TTL},
+		"REDLOCK_TTL":              {unset.Lock.TTL},
 		"REDLOCK_OUTAGE_TOLERANCE": {unset.Lock.OutageTolerance},
 		"REDLOCK_NODE_TIMEOUT":     {unset.Node.Timeout},
 		"REDLOCK_FAILOVER_DELAY":   {connpolicy.DefaultDelay},

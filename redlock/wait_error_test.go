@@ -76,29 +76,25 @@ func TestAGrantShowsThatAPauseHasEndedEarly(t *testing.T) {
 
 // The node restarts with its data, and only a call for another name meets the pause.
 func TestAWaiterBehindAHolderGetsInAPauseWhatAnAttemptWould(t *testing.T) {
-	for name, tt := range map[string]struct {
-		locker func(*testing.T, *redlocktest.Cluster, ...redlock.Option) *redlock.Locker
-		want   error
-	}{
-		"failover": {guardedLocker, redlock.ErrTaken},
-		"restart":  {restartGuarded, redlock.ErrNoQuorum},
+	for name, locker := range map[string]func(*testing.T, *redlocktest.Cluster, ...redlock.Option) *redlock.Locker{
+		"failover": guardedLocker, "restart": restartGuarded,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(parallel(t), func(t *testing.T) {
-				c := newCluster(t, 1)
-				l := tt.locker(t, c)
+				c := newCluster(t, 3)
+				l := locker(t, c)
 				_, err := l.Acquire(t.Context(), "warm-up") // This waits out the pause at the first use.
 				require.NoError(t, err)
 				held(t, c)
 
 				got := wait(t.Context(), l, redlock.WithMaxWait(2*time.Second), slowPoll)
 				time.Sleep(time.Second)
-				require.NoError(t, c.Node(0).Restart())
+				each(c, upTo(3), func(n *redlocktest.Node) { require.NoError(t, n.Restart()) })
 				time.Sleep(500 * time.Millisecond)
 				require.Positive(t, requireQuorumError(t, tryFor(t, l, time.Second, "other")).Pause)
 
-				require.ErrorIs(t, (<-got).err, tt.want)
-				require.ErrorIs(t, tryFor(t, l, time.Second, job), tt.want)
+				require.ErrorIs(t, (<-got).err, redlock.ErrTaken)
+				require.ErrorIs(t, tryFor(t, l, time.Second, job), redlock.ErrTaken)
 			})
 		})
 	}

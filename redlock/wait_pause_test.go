@@ -21,6 +21,7 @@ import (
 type pausingGuard struct {
 	locker func(*testing.T, *redlocktest.Cluster, ...redlock.Option) *redlock.Locker
 	pause  time.Duration
+	nodes  int
 }
 
 // patience returns for how long pauses can hold up a call with the default tolerance.
@@ -28,17 +29,17 @@ func (g pausingGuard) patience() time.Duration {
 	return g.pause + time.Second + redlock.DefaultOutageTolerance
 }
 
-// underEitherGuard runs a test in virtual time for each guard, on a node that has just restarted.
+// underEitherGuard runs a test in virtual time for each guard, on nodes that have just restarted.
 func underEitherGuard(t *testing.T, test func(*testing.T, *redlocktest.Cluster, pausingGuard)) {
 	t.Helper()
-	for name, g := range map[string]pausingGuard{"failover": {guardedLocker, guardPause}, "restart": {restartGuarded, 25 * time.Second}} {
+	for name, g := range map[string]pausingGuard{"failover": {guardedLocker, guardPause, 1}, "restart": {restartGuarded, 25 * time.Second, 3}} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(parallel(t), func(t *testing.T) { test(t, restarted(t, 1), g) })
+			synctest.Test(parallel(t), func(t *testing.T) { test(t, restarted(t, g.nodes), g) })
 		})
 	}
 }
 
-// crashLoop takes the node down for half a second about every four, so many times or until the test ends.
+// crashLoop takes the nodes down for half a second about every four, so many times or until the test ends.
 func crashLoop(t *testing.T, c *redlocktest.Cluster, crashes int) {
 	t.Helper()
 	var loop sync.WaitGroup
@@ -46,9 +47,9 @@ func crashLoop(t *testing.T, c *redlocktest.Cluster, crashes int) {
 	loop.Go(func() {
 		for ; crashes > 0 && t.Context().Err() == nil; crashes-- {
 			time.Sleep(3700 * time.Millisecond)
-			c.Node(0).Stop()
+			each(c, upTo(c.Len()), (*redlocktest.Node).Stop)
 			time.Sleep(500 * time.Millisecond)
-			assert.NoError(t, c.Node(0).RestartEmpty())
+			forgetOn(t, c, c.Len())
 		}
 	})
 }
@@ -183,8 +184,10 @@ func TestAPauseAfterAHolderIsWaitedOutAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			underEitherGuard(t, func(t *testing.T, c *redlocktest.Cluster, g pausingGuard) {
 				l := g.locker(t, c)
-				time.AfterFunc(g.pause-500*time.Millisecond, func() { c.Node(0).Set(job, "a rival", time.Hour) })
-				time.AfterFunc(g.pause+20*time.Millisecond, func() { assert.NoError(t, c.Node(0).RestartEmpty()) })
+				time.AfterFunc(g.pause-500*time.Millisecond, func() {
+					each(c, upTo(c.Len()), func(n *redlocktest.Node) { n.Set(job, "a rival", time.Hour) })
+				})
+				time.AfterFunc(g.pause+20*time.Millisecond, func() { forgetOn(t, c, c.Len()) })
 
 				var callers sync.WaitGroup
 				for range 3 {

@@ -42,9 +42,6 @@
 //   - It is shorter than the job's interval. Otherwise the lock of one run makes the instances skip
 //     the next run, and a warning is logged. If your jobs need different minimum holds, give each
 //     job its own Locker with gocron.WithDistributedJobLocker.
-//   - If you have set an explicit guard, the minimum hold is no longer than that guard. A Locker
-//     with [redlock.WithLongWindow] is exempt from this limit. The default guard allows any minimum
-//     hold.
 //
 // If you use an [Elector], make the minimum hold longer than the differences between the instances'
 // clocks. After a leader has started a job, it does not hand over until the minimum hold has
@@ -54,7 +51,7 @@
 // If you give an [Elector] a minimum hold above 10 s, use the same value on all instances.
 // Otherwise a restart or failover of Redis can give you two leaders, because each instance
 // calculates the default guard's pause from its own minimum hold. A longer hold also makes that
-// pause longer.
+// pause longer. An explicit guard must be at least as long as an Elector's minimum hold.
 //
 // # Scheduling the same times on all instances
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -62,10 +63,14 @@ var _ gocron.Elector = (*Elector)(nil)
 // NewElector returns [redlock.ErrConfig] if an argument makes no sense.
 func NewElector(locker *redlock.Locker, name string, minHold time.Duration, opts ...Option) (*Elector, error) {
 	name = strings.Clone(name)
-	// A leader's TTL is at least the minimum hold, so the guard must cover that in any case.
 	s, err := newSettings(locker, name, minHold, append(slices.Clip(opts), WithLockOptions(redlock.WithLongWindow(false))))
 	if err != nil {
 		return nil, err
+	}
+
+	// A leader's TTL is at least the minimum hold, so an explicit guard must cover that.
+	if err := compat.CheckMinHold(locker, minHold); err != nil {
+		return nil, fmt.Errorf("redlockgocron: minimum hold of %v: %w", minHold, err)
 	}
 
 	// An election must end during a guard's pause, so that IsLeader can report the pause.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redquorum/go-redlock/adapters/internal/compat"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -65,11 +64,6 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		return s, configError("WithLogger(nil): no logger")
 	case minHold < shortestHold:
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
-	}
-
-	// The check below would speak of a window and a wait, which the caller has not chosen.
-	if err := compat.CheckMinHold(locker, minHold); err != nil && !compat.HasLongWindow(locker, s.lockOptions) {
-		return s, fmt.Errorf("redlockgocron: minimum hold of %v: %w; NewLocker also accepts it with redlock.WithLongWindow", minHold, err)
 	}
 
 	// Several retries must fit into the wait, which can be as short as the default retry delay.

@@ -79,7 +79,7 @@ func newMetrics(meter metric.Meter, own attribute.KeyValue, label func(string) s
 		operation:    histogram("redlock.operation.duration", shortTimes, "Time from the first command until the result was certain."),
 		pending:      gauge("redlock.cleanups.pending", "Ended locks and failed attempts whose keys are still to be deleted on some node."),
 		up:           gauge("redlock.node.up", "0 if calls to the node fail at once."),
-		quarantined:  gauge("redlock.node.quarantined", "1 if the restart guard or the failover guard keeps the node from granting locks."),
+		quarantined:  gauge("redlock.node.quarantined", "1 if the guard keeps the node from granting locks."),
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err

@@ -52,7 +52,7 @@ const (
 func (n *nodes) init(own prometheus.Labels, v *vectors) {
 	n.vectors, n.began = v, time.Now()
 	n.up = prometheus.NewDesc("redlock_node_up", "0 if calls to the node fail at once.", []string{"node"}, own)
-	n.quarantined = prometheus.NewDesc("redlock_node_quarantined", "1 if the restart guard or the failover guard keeps the node from granting locks.", []string{"node"}, own)
+	n.quarantined = prometheus.NewDesc("redlock_node_quarantined", "1 if the guard keeps the node from granting locks.", []string{"node"}, own)
 	n.configured = prometheus.NewDesc("redlock_nodes", "Nodes that the Locker is configured with.", nil, own)
 	n.left = prometheus.NewDesc("redlock_quorum_margin", "How many more nodes can fail before no lock can be acquired.", nil, own)
 }

@@ -43,7 +43,7 @@ The exit status is 0 if the lock was held, and never by two at once. Otherwise i
 					return err
 				}
 				// The demo restarts no server, and new ones would pause for longer than it lasts.
-				options.Reach = append(options.Reach, config.Func(func(c *config.Locker) { *c = *c.WithoutDefaultGuards() }))
+				options.Reach = append(options.Reach, config.Func(func(c *config.Locker) { *c = *c.WithoutGuards() }))
 			}
 
 			ok, err := demo.Run(ctx, options)

@@ -61,6 +61,11 @@ func TestOnlyTheTextOfCheckWaitsForAPauseOfThePreviousList(t *testing.T) {
 
 	status, text, _ := program(t.Context(), env, "check")
 	assert.Zero(t, status)
+	assert.Contains(t, text, "the previous list has a pause to come")
+	assert.NotContains(t, text, "is ready")
+
+	status, text, _ = program(t.Context(), env, "check", "--prepare")
+	assert.Zero(t, status)
 	assert.Contains(t, text, "a guard pauses a node of the previous list")
 	assert.NotContains(t, text, "is ready")
 

@@ -41,9 +41,9 @@ func TestTheDefaultTTLFitsWithinTheGuards(t *testing.T) {
 		want       time.Duration
 	}{
 		{"", "", 10 * time.Second},
-		{"", "--no-guard", 30 * time.Second},
-		{"REDLOCK_NO_GUARD=true", "", 30 * time.Second},
-		{"REDLOCK_FAILOVER_GUARD=1m", "", 30 * time.Second},
+		{"", "--no-guard", 10 * time.Second},
+		{"REDLOCK_NO_GUARD=true", "", 10 * time.Second},
+		{"REDLOCK_FAILOVER_GUARD=1m", "", 10 * time.Second},
 		{"REDLOCK_FAILOVER_GUARD=10s REDLOCK_TTL=", "", 10 * time.Second},
 		{"REDLOCK_PREVIOUS_NODES=a:1 REDLOCK_PREVIOUS_FAILOVER_GUARD=5s", "--restart-guard 20s", 5 * time.Second},
 		{"REDLOCK_PREVIOUS_NODES=a:1 REDLOCK_PREVIOUS_RESTART_GUARD=", "--restart-guard 20s", 10 * time.Second},
@@ -91,10 +91,10 @@ func TestTheVariablesForWaitingServeOnlyRunsThatWait(t *testing.T) {
 		{both, "--try --wait-for-guard", 5 * time.Second, true},
 		{"REDLOCK_OUTAGE_TOLERANCE=15s REDLOCK_WAIT_FOR_GUARD=false", "--once 1m", 5 * time.Second, true},
 		{"REDLOCK_OUTAGE_TOLERANCE=0", "", 0, false},
-		{"REDLOCK_OUTAGE_TOLERANCE=-1s REDLOCK_WAIT_FOR_GUARD=yes", "", 5 * time.Second, false},
+		{"REDLOCK_OUTAGE_TOLERANCE=-1s REDLOCK_WAIT_FOR_GUARD=yes", "", 5 * time.Second, true},
 	} {
 		var c config.Locker
-		for _, o := range runnerOf(t, test.env, "--restart-guard 30s "+test.flags).lockOptions() { // Under the default guard, waiting is the default.
+		for _, o := range runnerOf(t, test.env, "--restart-guard 30s "+test.flags).lockOptions() {
 			c.Apply(o)
 		}
 		assert.Equal(t, test.tolerance, c.Lock.OutageTolerance, test)

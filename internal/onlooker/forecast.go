@@ -25,10 +25,10 @@ import (
 // without writing. No lock depends on it.
 
 // ErrGuardKeys is a [Forecast.Refusal].
-var ErrGuardKeys = errors.New("cannot read the failover guard's keys")
+var ErrGuardKeys = errors.New("cannot read the guard's keys")
 
-// A Forecast says what a client with the default guard would meet on a server. The zero value means
-// that it would get locks, or that there is no such guard to allow for.
+// A Forecast says what a client with the guard would meet on a server. The zero value means
+// that it would get locks, or that there is no guard to allow for.
 type Forecast struct {
 	Guarded bool  // The guard applies to the server, which is not so for miniredis.
 	Refusal error // Refusal is why the client would get no lock now. It may be a pause that is under way.
@@ -41,7 +41,7 @@ type Forecast struct {
 // Forecasts reports whether [Part.Forecast] has anything to read.
 func (p Part) Forecasts() bool { return p.foreseen != config.Guards{} }
 
-// Forecast reads the state of the default guard on a server. It returns the zero value unless
+// Forecast reads the state of the guard on a server. It returns the zero value unless
 // p is part of an onlooker.
 func (p Part) Forecast(ctx context.Context, server *pool.Pool) Forecast {
 	if !p.Forecasts() {
@@ -58,7 +58,7 @@ func (p Part) Forecast(ctx context.Context, server *pool.Pool) Forecast {
 	defer func() { _ = r.conn.Close() }() // Nothing more is read from it.
 
 	if err := r.read(); err != nil {
-		if r.info["run_id"] == "" && info.SaysMiniredis(r.do("HELLO", 2)) {
+		if p.Guard == config.DefaultGuard && r.info["run_id"] == "" && info.SaysMiniredis(r.do("HELLO", 2)) {
 			return Forecast{} // It gets no default guard.
 		}
 		r.Refusal = err
@@ -75,7 +75,7 @@ type reading struct {
 	info info.Fields
 }
 
-// guardKeys are those of a server. evicted is empty if no key can be used beside all of its locks.
+// guardKeys are those of a server. They are empty if no key can be used beside all of its locks.
 type guardKeys struct{ marker, term, evicted string }
 
 func (r *reading) do(command string, args ...any) (any, error) {
@@ -91,10 +91,10 @@ func (r *reading) get(key string) (string, error) {
 	return value, err
 }
 
-// read returns an error if the guard cannot work. Of several pauses, it notes the last that it finds.
+// read returns an error if the guard cannot work. Of several pauses, it notes the longest.
 func (r *reading) read() error {
 	guards, cannot := r.part.foreseen, refusal.ErrNoRestartGuard
-	if guards.Failover > 0 {
+	if guards.Failover > 0 && !r.part.ImpliedFailover {
 		cannot = refusal.ErrNoGuard
 	}
 
@@ -111,8 +111,8 @@ func (r *reading) read() error {
 	}
 
 	keys, term, err := r.findKeys()
-	if err == nil && guards.Failover > 0 {
-		err = r.readMarker(keys, term)
+	if err == nil && keys.marker != "" {
+		err = r.readMarker(keys, term, cannot)
 	}
 	if err == nil && !r.part.Node.AcceptEviction {
 		err = r.readEvictions(keys.evicted)
@@ -129,7 +129,7 @@ func (r *reading) readUptime() error {
 	// Like a client, this allows for an uptime that has been rounded up.
 	pause := connpolicy.Quarantine(r.part.foreseen.Restart)
 	if up := max(seconds-1, 0); float64(up) < pause.Seconds() {
-		r.Refusal = &refusal.RestartedError{Left: pause - time.Duration(up)*time.Second}
+		r.paused(pause - time.Duration(up)*time.Second)
 	}
 	return nil
 }
@@ -180,28 +180,42 @@ func (r *reading) readMember() (slots.Entry, error) {
 	return slots.Entry{}, errors.New("the server is not among its own members")
 }
 
-func (r *reading) readMarker(keys guardKeys, term string) error {
+func (r *reading) readMarker(keys guardKeys, term string, cannot error) error {
 	marker, errMarker := r.get(keys.marker)
 	stored, errTerm := r.get(keys.term)
 	if refusal.Of(errTerm) == refusal.Forbidden && term == "" {
 		errTerm = nil // Without witnesses, clients do not use that key.
 	}
 	if err := cmp.Or(errMarker, errTerm); err != nil {
-		return fmt.Errorf("%w %q: %w", ErrGuardKeys, []string{secret.WithoutAssignment(keys.marker), secret.WithoutAssignment(keys.term)}, err)
+		shown := scripts.Guard{KeyPrefix: secret.WithoutAssignment(r.part.KeyPrefix)}
+		return fmt.Errorf("%w, %s: %w", ErrGuardKeys, shown.Patterns(term != "", !scripts.IsGuardMarker(keys.marker)), err)
 	}
 	r.Term = cmp.Or(stored, "0")
 
 	id, began, _ := strings.Cut(marker, " ")
-	left, valid, err := r.leftSince(began, connpolicy.Pause(r.part.foreseen.Failover, r.part.foreseen.Delay))
+	left, valid, err := r.leftSince(began, r.Length)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w without TIME: %w", refusal.ErrNoGuard, err)
-	case !valid, id != r.info["master_replid"], term != "" && term != r.Term:
+		return fmt.Errorf("%w without TIME: %w", cannot, err)
+	case !valid, !r.isNamed(id), term != "" && term != r.Term:
 		r.Due = true
 	case left > 0:
-		r.Refusal = &pool.PausedError{Left: left}
+		r.paused(left)
 	}
 	return nil
+}
+
+// isNamed reports whether the guard takes a marker with that id for this server's.
+func (r *reading) isNamed(id string) bool {
+	takesAnyID := r.part.foreseen.Failover == 0 || r.part.ImpliedFailover
+	return id == r.info["master_replid"] || (takesAnyID && id == r.info.MarkerID())
+}
+
+// paused notes a pause that is under way, unless a longer one is known.
+func (r *reading) paused(left time.Duration) {
+	if known, ok := errors.AsType[*pool.PausedError](r.Refusal); !ok || known.Left < left {
+		r.Refusal = &pool.PausedError{Left: left}
+	}
 }
 
 // errUndated is the reply of evicted.lua that has no key.
@@ -240,10 +254,8 @@ func (r *reading) readEvictions(key string) error {
 	case seen != count:
 		r.Due = true
 		r.Evicted = true
-	case left > 0 && r.part.foreseen.Failover > 0:
-		r.Refusal = &refusal.EvictedError{Left: left, Pause: &pool.PausedError{Left: left}}
 	case left > 0:
-		r.Refusal = &refusal.EvictedError{Left: left, Pause: &refusal.RestartedError{Left: left}}
+		r.Refusal = &refusal.EvictedError{Left: left, Pause: &pool.PausedError{Left: left}}
 	}
 	return nil
 }

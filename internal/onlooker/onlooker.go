@@ -1,8 +1,8 @@
 // Package onlooker lets check and the exporter look at servers without beginning a pause of the
-// default guard. No lock depends on it.
+// guard. No lock depends on it.
 //
-// A connection under the failover guard begins a pause that is due. If a tool did that on a standby, the
-// server would have no pause left when it gets the master's address. So tools use other connections.
+// A guarded connection begins a pause that is due. If a tool did that on a standby, the server would
+// have no pause left when it gets the master's address. So tools use other connections.
 package onlooker
 
 import (
@@ -14,12 +14,12 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// Of returns a Set with the same configuration, whose connections have no default guard and so begin
-// none of its pauses. Explicit guards stay on. It has no Locks, and is closed with the Locker.
+// Of returns a Set with the same configuration, whose connections have no guard and so begin
+// no pause. It has no Locks, and is closed with the Locker.
 func Of(s *node.Set) *node.Set {
 	s.Onlooker.Once.Do(func() {
 		s.Onlooker.Set = s
-		if !s.IsOnlooker && s.HasDefaultGuard() && s.Ops.Enter() {
+		if !s.IsOnlooker && s.HasGuard() && s.Ops.Enter() {
 			s.Onlooker.Set = newOnlooker(s)
 		}
 	})
@@ -30,7 +30,7 @@ func Of(s *node.Set) *node.Set {
 func newOnlooker(s *node.Set) *node.Set {
 	o := &node.Set{Locker: s.Locker, Lists: s.Lists, Ops: s.Ops, IsOnlooker: true}
 
-	all, _ := node.Join(s.WithoutDefaultGuards())
+	all, _ := node.Join(s.WithoutGuards())
 	var current, previous node.ClusterRegistry // One cluster can be both lists, with two prefixes.
 	for i, c := range all {
 		c.Logger = slog.New(withoutEvictions{s.Logger.Handler()})

@@ -12,7 +12,7 @@ import (
 type Part struct {
 	*node.Set
 
-	// foreseen has the default guards that the connections lack, if they are those of an onlooker.
+	// foreseen has the guards that the connections lack, if they are those of an onlooker.
 	foreseen config.Guards
 }
 
@@ -26,14 +26,14 @@ func PartOf(s *node.Set, list lease.Set) Part {
 		guarding = []*config.Locker{s.Previous}
 		c.Node = s.PoolConfig(pool.Config{}, s.Previous)
 		c.KeyPrefix = c.Node.KeyPrefix
-		c.Guard = s.Previous.Guard
+		c.Guard, c.ImpliedFailover = s.Previous.Guard, s.Previous.ImpliedFailover
 		c.Nodes = s.Previous.Nodes
 	}
 	c.Previous = nil
 
 	part := Part{Set: &node.Set{Locker: &c, Lists: lease.Lists{Current: lease.First(list.Len())}, Ops: s.Ops}}
 	if s.IsOnlooker {
-		part.foreseen = defaultGuards(s, guarding...)
+		part.foreseen = guardsOf(s, guarding...)
 	}
 	for i := range list.All {
 		part.Nodes = append(part.Nodes, s.AsListed(i))
@@ -41,10 +41,10 @@ func PartOf(s *node.Set, list lease.Set) Part {
 	return part
 }
 
-// defaultGuards returns those of some lists together, for a lock with the Locker's default options.
-func defaultGuards(s *node.Set, lists ...*config.Locker) (all config.Guards) {
+// guardsOf returns those of some lists together, for a lock with the Locker's default options.
+func guardsOf(s *node.Set, lists ...*config.Locker) (all config.Guards) {
 	for _, list := range lists {
-		if list != nil && list.Guard == config.DefaultGuard {
+		if list != nil {
 			all = all.Max(list.GuardsFor(&s.Lock))
 		}
 	}

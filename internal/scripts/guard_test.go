@@ -14,7 +14,7 @@ import (
 func TestTheGuardRefusesAnUnfitServerAndWritesNothing(t *testing.T) {
 	onNodes(t, func(n *node) {
 		n = n.forTest(n.t)
-		call := scripts.Guard{KeyPrefix: n.prefix}.Protect(scripts.Acquire(n.keys("a"), "token", time.Hour, scripts.Fencing{}))
+		call := scripts.Guard{KeyPrefix: n.prefix, Pause: time.Hour}.Protect(scripts.Acquire(n.keys("a"), "token", time.Hour, scripts.Fencing{}))
 		n.names[call.Args[2].(string)] = "marker"
 		for info, want := range map[string]string{
 			`{err = 'denied'}`:                 "NOGUARD the failover guard cannot work: scripts may not call INFO",
@@ -46,7 +46,7 @@ func TestAMarkerFromTheFuturePausesNoLongerThanUsual(t *testing.T) {
 			require.NoError(n.t, err)
 			return state
 		}
-		future := check().ReplicationID + " 99999999999999"
+		future := check().ID + " 99999999999999"
 		n.do("SET", call.Key, future)
 		require.Equal(n.t, time.Hour, check().Left)
 		require.NotContains(n.t, n.state()["marker"], future)
@@ -99,7 +99,7 @@ func TestAnotherTermBeginsOnePause(t *testing.T) {
 			require.NoError(n.t, err)
 			state, err := scripts.ParseGuard(reply)
 			require.NoError(n.t, err)
-			n.do("SET", call.Key, state.ReplicationID+" 0") // ends the pause
+			n.do("SET", call.Key, state.ID+" 0") // ends the pause
 			return state.Left > 0
 		}
 		inTerm := func(epoch uint64, runID string) *scripts.Call {

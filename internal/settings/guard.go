@@ -48,8 +48,8 @@ func (s *Source) ApplyPreviousGuards(c *config.Locker) {
 		c.Guard = config.DefaultGuard
 	}
 
-	// A list without the failover guard inherits no delay.
-	if c.Guard == config.ExplicitGuard && c.Node.FailoverGuard == 0 && !s.GivesPrevious(FailoverDelay) {
+	// A list without a guard inherits no delay.
+	if c.Guard == config.ExplicitGuard && c.Node.FailoverGuard == 0 && c.Node.RestartGuard == 0 && !s.GivesPrevious(FailoverDelay) {
 		c.Node.FailoverDelay = 0
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/redquorum/go-redlock/redlock/admin/internal/survey"
 )
 
-// This file has what Check says differently under the default guard, or where that would do.
+// This file has what Check foresees of the guard, and what it says where the default one would do.
 
 const (
 	turnDefaultOn = "turn the default guard on in every client, by removing WithoutGuard, --no-guard and REDLOCK_NO_GUARD"
@@ -25,7 +25,7 @@ const (
 
 var errNoMajority = refusal.Transient(errors.New("the failover guard cannot verify the master, because too few witnesses agree"))
 
-// heedForecast gives a server the failure that its trials would have had under the default guard.
+// heedForecast gives a server the failure that its trials would have had under the guard.
 func (n *server) heedForecast() {
 	f := &n.Forecast
 	if !f.Guarded || !isDataServer(n) || n.Failed.Scripts != nil {
@@ -46,7 +46,7 @@ func (n *server) heedForecast() {
 	}
 }
 
-// foreseenRejection returns why the trials and the roster show that the default guard would not work.
+// foreseenRejection returns why the trials and the roster show that the guard would not work.
 func (n *server) foreseenRejection() error {
 	failsOver := n.config.Node.FailoverGuard > 0
 	switch {
@@ -55,6 +55,8 @@ func (n *server) foreseenRejection() error {
 	case n.Sharded():
 		return fmt.Errorf("%w behind %w", refusal.ErrNoRestartGuard, refusal.ErrSharded)
 	case !failsOver, errors.Is(n.Forecast.Refusal, refusal.ErrNoGuard):
+		return nil
+	case n.config.ImpliedFailover && !n.Clustered && n.crew.Failover == survey.Unseen: // The marker needs no replication id.
 		return nil
 	case refusal.IsReply(n.Failed.Guardable) && !n.passes(n.Failed.Guardable):
 		return fmt.Errorf("%w: %w", refusal.ErrNoGuard, n.Failed.Guardable)
@@ -87,8 +89,8 @@ func (n *server) prepareFinding() Finding {
 	}
 	return Finding{
 		Level: LevelWarning, Kind: FindingDegraded, What: "prepare",
-		Seen: fmt.Sprintf("no client has begun the default guard's pause of %v, which follows the first use of a server or key prefix, "+
-			"a failover, a restart and FLUSHALL", length),
+		Seen: fmt.Sprintf("no client has begun the guard's pause of %v, which follows the first use of a server or key prefix, "+
+			"a failover, a restart and a flush", length),
 		Endangers: "availability: the next client waits for the whole pause",
 		Fix:       runPrepare,
 	}

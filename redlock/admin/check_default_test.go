@@ -25,7 +25,7 @@ func TestCheckAdvisesNoGuardThatTheDefaultMakesNeedless(t *testing.T) {
 		{1, defaultSentinels, "", "TTL=90s OUTAGE_TOLERANCE=40s"},
 		{1, inCluster(15 * time.Second), "", "TTL=70s OUTAGE_TOLERANCE=30s"},
 		{1, unchanged, "FAILOVER_DELAY=20s", "FAILOVER_DELAY=20s TTL=90s OUTAGE_TOLERANCE=40s"},
-		{3, withReplica, "", "FAILOVER_GUARD=34s TTL=30s"}, // Plain addresses get only the restart guard.
+		{3, withReplica, "", "FAILOVER_GUARD=30s TTL=30s"}, // Plain addresses get only the restart guard.
 	} {
 		got := advisedVariables(judge(serversWith(t, test.nodes, test.given, test.servers), nil))
 		assert.Equal(t, test.want, got, test.given)

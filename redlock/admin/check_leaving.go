@@ -58,16 +58,19 @@ func (c *crew) fixRefusedGuard(fix string) string {
 
 // previousRejects reports whether there is a previous list with a guard that is too short for a TTL.
 func previousRejects(previous *config.Locker, ttl time.Duration) bool {
-	return previous != nil && shortestGuard(previous) > 0 && shortestGuard(previous) < ttl
+	return previous != nil && previous.TTLLimit() > 0 && previous.TTLLimit() < ttl
 }
 
 // flagsToKeep returns the flags that keep the previous list from inheriting advised settings. A value in
 // which the lists differ needs none, because the previous list then has its own already.
 func flagsToKeep(previous *config.Locker, current, advised sharedSettings) (flags []string) {
-	if kept := previous.Node.FailoverGuard; kept == current.failoverGuard && kept != advised.failoverGuard {
+	if previous.Guard == config.DefaultGuard {
+		return nil // A length of 0 would turn it off.
+	}
+	if kept := previous.ExplicitGuards().Failover; kept == current.failoverGuard && kept != advised.failoverGuard {
 		flags = append(flags, failoverGuard.spell(kept).previousFlag())
 	}
-	if kept := previous.Node.RestartGuard; kept == current.restartGuard && kept != advised.restartGuard {
+	if kept := previous.ExplicitGuards().Restart; kept == current.restartGuard && kept != advised.restartGuard {
 		flags = append(flags, restartGuard.spell(kept).previousFlag())
 	}
 	return flags

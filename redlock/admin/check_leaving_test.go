@@ -44,15 +44,16 @@ func TestThePreviousListKeepsItsFindingsButGetsNoAdviceToStay(t *testing.T) {
 	for name, changes := range setups {
 		servers := onPreviousList(changes...)
 		leaving := allFindings(servers)
-		// A guard does not cover the evictions of a previous list.
-		accepting := func(f *facts) { f.config.Node.AcceptEviction = true }
-		staying := allFindings(soundFacts(1).servers(append(slices.Clip(changes), accepting)))
+		staying := allFindings(soundFacts(1).servers(changes))
 		require.Len(t, leaving, len(staying), name)
 		if err := servers[0].Failed.Scripts; refusal.Of(err) == refusal.Evicts || errors.As(err, new(*refusal.EvictedError)) {
 			continue // Only a server that stays gives these refusals.
 		}
 
 		for i, f := range leaving {
+			if f.What == "eviction" && servers[0].crew.heedsEviction {
+				continue // The guard would pause the locks of the move too.
+			}
 			assert.NotRegexp(t, `With\w+Guard|noeviction|eviction (is )?off|appendonly|switching-to`, f.Fix, name)
 			if !servers[0].guarded() {
 				assert.NotContains(t, f.Fix, inSafeOrder, name)
@@ -101,7 +102,7 @@ func TestTheFlagsForAMoveLeaveThePreviousListAsItIs(t *testing.T) {
 		},
 		{
 			servers: serversWith(t, 1, zeroGuard, clustered),
-			flags:   "--failover-guard 30s --previous-failover-guard 0s", runFlags: "--ttl 10s",
+			flags:   "--failover-guard 30s --previous-failover-guard 0s",
 		},
 		{
 			servers:  serversWith(t, 1, zeroGuard, defaultSentinels),

@@ -17,10 +17,10 @@ type crew struct {
 	survey.Roster
 	node          string
 	guarded       bool
-	heedsEviction bool          // A guard pauses the node after an eviction, unless it is explicit and the node is leaving.
+	heedsEviction bool          // A guard pauses the node after an eviction.
 	hasPeers      bool          // its list has other nodes
 	leaving       bool          // Its list is the previous one of a move.
-	longestTTL    time.Duration // that the guards allow, or that clients with the default guard have; 0 without a guard
+	longestTTL    time.Duration // that its clients have; 0 without a guard
 	byDefault     bool          // Its list has the default guard.
 	wayOut        string        // This says how to turn that guard off.
 	ttlRemarks    string        // These end a fix that raises the TTL.
@@ -174,9 +174,6 @@ func (c *crew) hasSuccessor() bool {
 	return slices.ContainsFunc(c.Entries, func(e survey.Entry) bool { return c.isSuccessor(&e) })
 }
 
-// coversEviction reports whether a guard keeps an evicted lock from getting a second holder.
-func (c *crew) coversEviction() bool { return c.heedsEviction && (c.byDefault || !c.leaving) }
-
 // evictingReplicas describes the replicas that could evict locks after their promotion.
 func (c *crew) evictingReplicas() (sentences []string) {
 	for i := range c.Entries {
@@ -194,7 +191,7 @@ func (c *crew) hidesEviction(e *survey.Entry, state MemberState) bool {
 	if !c.isSuccessor(e) || state == MemberDown {
 		return false
 	}
-	if c.coversEviction() {
+	if c.heedsEviction {
 		return c.Failover != survey.Unseen && e.Info["role"] == ""
 	}
 	return hidesPolicy(e.Info)
@@ -212,7 +209,7 @@ func (c *crew) toleratesSkew() bool { return c.guarded && !c.hasPeers }
 // hiddenAccidents returns the accidents whose verdict rests on what members have not shown. The findings
 // about those members say why.
 func (c *crew) hiddenAccidents() (in accidents) {
-	if len(c.describe(c.hidesEviction)) > 0 || (c.Unlocated > 0 && !c.coversEviction()) {
+	if len(c.describe(c.hidesEviction)) > 0 || (c.Unlocated > 0 && !c.heedsEviction) {
 		in |= inFullMemory
 	}
 	if !c.toleratesSkew() && (len(c.describe(hidesClock)) > 0 || c.Unlocated > 0) {

@@ -31,7 +31,7 @@ func (n *server) opaqueInfoFinding() Finding {
 		Level: LevelInfo, Kind: FindingDegraded, What: "info", Unknown: true,
 		Seen: "INFO may not describe the server that keeps the locks: " + reason,
 		Endangers: "exclusion, if a service hides restarts or failovers: " +
-			"WithRestartGuard then misses them, and Check cannot tell",
+			"the guard can then miss them, and Check cannot tell",
 		Fix: n.crew.unlessLeaving(useKnownServers),
 	}
 }

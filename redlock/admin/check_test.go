@@ -52,7 +52,7 @@ func kindsFor(f admin.Finding) []admin.FindingKind {
 		return []admin.FindingKind{admin.FindingUnsafe, admin.FindingNoVote}
 	case strings.HasPrefix(f.Endangers, "exclusion"):
 		return []admin.FindingKind{admin.FindingUnsafe}
-	case strings.HasPrefix(f.Endangers, "availability") && f.What != "round-trip":
+	case strings.HasPrefix(f.Endangers, "availability") && f.What != "round-trip" && f.What != "prepare":
 		return []admin.FindingKind{admin.FindingNoGrants}
 	}
 	return []admin.FindingKind{admin.FindingDegraded}
@@ -220,17 +220,12 @@ func TestCheckKnowsTheRestartGuard(t *testing.T) {
 		time.Sleep(time.Second)
 		harness.Warm(t, l.Locker)
 		found := levels(checked(t, l, c.Addrs()[0]))
-		assert.Equal(t, map[string]string{"uptime": "warning"}, found)
+		assert.Equal(t, map[string]string{"pause": "warning"}, found)
 		report, err := l.Check(t.Context())
 		require.NoError(t, err)
-		paused := report.Findings[slices.IndexFunc(report.Findings, func(f admin.Finding) bool { return f.What == "uptime" })]
+		paused := report.Findings[slices.IndexFunc(report.Findings, func(f admin.Finding) bool { return f.What == "pause" })]
 		assert.InDelta(t, 75*time.Second, paused.Pause, float64(5*time.Second))
 		assert.Regexp(t, `for another 1m1\d`, paused.Seen)
-		require.NoError(t, c.Node(1).Restart())
-		time.Sleep(time.Second)
-		harness.Warm(t, l.Locker)
-		found = levels(checked(t, l, c.Addrs()[1]))
-		assert.Equal(t, map[string]string{"uptime": "error"}, found, "nobody can acquire a lock")
 	})
 }
 

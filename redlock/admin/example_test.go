@@ -65,11 +65,11 @@ func ExampleAdmin_Check() {
 		return
 	}
 	for _, finding := range report.Findings {
-		if finding.Level == admin.LevelWarning && finding.What == "uptime" {
-			fmt.Println("a node has just started, and grants nothing yet")
+		if finding.Level == admin.LevelWarning && finding.What == "prepare" {
+			fmt.Println("the first lock on a node will wait for the guard")
 			break
 		}
 	}
 	// Output:
-	// a node has just started, and grants nothing yet
+	// the first lock on a node will wait for the guard
 }

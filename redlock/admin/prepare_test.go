@@ -94,14 +94,22 @@ func TestANewAdminLeavesAPromotedReplicaItsPause(t *testing.T) {
 	})
 }
 
-func TestCheckReportsThePauseOfTheDefaultRestartGuard(t *testing.T) {
+func TestPrepareBeginsThePauseOfSeveralServers(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		l := byDefault(t, newCluster(t, 3), upTo(3))
-		requirePause(t, reportOf(t, l), "uptime", 12*time.Second)
+		time.Sleep(time.Minute)
+		require.Len(t, findingsAbout(reportOf(t, l), "prepare"), 3)
+
+		prepared, err := l.Prepare(t.Context())
+		require.NoError(t, err)
+		requirePause(t, prepared, "pause", 12*time.Second)
+		assert.Equal(t, admin.LevelWarning, prepared.Worst())
+
 		time.Sleep(14 * time.Second)
 		r := reportOf(t, l)
 		assert.Equal(t, admin.LevelOK, r.Worst(), r.Findings)
 		assert.Equal(t, admin.SurvivalYes, r.Verdict.Restart)
+		assert.Equal(t, admin.SurvivalYes, r.Verdict.Flush)
 	})
 }
 
@@ -128,7 +136,7 @@ func TestCheckFindsAServerThatTheDefaultCannotGuard(t *testing.T) {
 	for _, test := range []struct {
 		nodes        int
 		denied, what string
-	}{{1, "INFO", "guard"}, {1, "TIME", "guard"}, {3, "INFO", "scripts"}} {
+	}{{1, "INFO", "guard"}, {1, "TIME", "guard"}, {3, "INFO", "scripts"}, {3, "TIME", "scripts"}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, test.nodes)
 			l := byDefault(t, c, upTo(test.nodes))
@@ -139,7 +147,7 @@ func TestCheckFindsAServerThatTheDefaultCannotGuard(t *testing.T) {
 			assert.Equal(t, admin.LevelError, found[0].Level)
 			assert.Contains(t, found[0].Fix, "WithoutGuard")
 			assert.NotEqual(t, admin.SurvivalYes, r.Verdict.Flush)
-			assert.Empty(t, findingsAbout(r, "prepare"))
+			assert.Len(t, findingsAbout(r, "prepare"), test.nodes-1)
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package guardmodel_test
 
 import (
-	"math"
 	"time"
 
 	"github.com/redquorum/go-redlock/clock"
@@ -12,13 +11,7 @@ import (
 
 // restorable returns for how long after a renewal the node's own promise lets the holder pass a pause.
 func (m model) restorable() time.Duration {
-	l := lease.Lease{
-		Lists: lease.Lists{Current: 1}, TTL: m.ttl, Drift: clock.Drift(m.ttl, redlock.DefaultDriftFactor),
-		RestoresFor: m.guard - connpolicy.SecondFailover(m.delay),
-	}
-	if m.has(noLimit) {
-		l.RestoresFor = math.MaxInt64
-	}
+	l := lease.Lease{Lists: lease.Lists{Current: 1}, TTL: m.ttl, Drift: clock.Drift(m.ttl, redlock.DefaultDriftFactor)}
 	l.Nodes = []lease.Node{{Until: l.TTL - l.Drift}} // It was renewed at time 0.
 	return m.onSlowClock(l.Pass(0).Promised)
 }

@@ -1,7 +1,6 @@
 package lease_test
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -44,21 +43,15 @@ func TestAPassAdmitsARefillOnTheNodesPromiseOrOnARenewalThatCoversThePause(t *te
 	}
 }
 
-func TestAPassReliesOnAPromiseOnlyWithinTheLimitLessItsDrift(t *testing.T) {
-	job := lease.Floor{Keys: 100 * sec, Valid: 84 * sec}
+func TestAPassReliesOnAPromiseLessItsDrift(t *testing.T) {
 	for name, test := range map[string]struct {
-		limit time.Duration
 		floor lease.Floor
 		want  time.Duration
 	}{
-		"no limit":                 {limit: math.MaxInt64, want: 8400 * time.Millisecond},
-		"a limit of the TTL":       {limit: 10 * sec, want: 8400 * time.Millisecond},
-		"a limit below the TTL":    {limit: 6 * sec, want: 5040 * time.Millisecond},
-		"a guard below the margin": {limit: -sec, want: -840 * time.Millisecond},
-		"a floor":                  {limit: math.MaxInt64, floor: job, want: 84 * sec},
-		"a limit below the floor":  {limit: 50 * sec, floor: job, want: 42 * sec},
+		"no floor": {want: 8400 * time.Millisecond},
+		"a floor":  {floor: lease.Floor{Keys: 100 * sec, Valid: 84 * sec}, want: 84 * sec},
 	} {
 		want := lease.Pass{Promised: start + test.want, Renewed: start, TTL: 10 * sec}
-		assert.Equal(t, want, heldOnOneNode(lease.Lease{RestoresFor: test.limit, Floor: test.floor}).Pass(0), name)
+		assert.Equal(t, want, heldOnOneNode(lease.Lease{Floor: test.floor}).Pass(0), name)
 	}
 }

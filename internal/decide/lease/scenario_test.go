@@ -3,7 +3,6 @@ package lease_test
 import (
 	"flag"
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +16,8 @@ import (
 // A scenario is a paragraph of a file in testdata, with lines of the form "time event -flags => state;
 // command". The nodes are a, b and c, the TTL is 10 s and the drift 1.6 s. An event is a call of the
 // lease, or a node's reply to the oldest command that it has not answered. With -previous N, the first
-// line adds N nodes as the previous list of a client that is moving. It can also set -nodes, -reader,
-// -no-refill, and -limit for RestoresFor. Every node has a guard.
+// line adds N nodes as the previous list of a client that is moving. It can also set -nodes, -reader
+// and -no-refill. Every node has a guard.
 //
 // The event "pauses" changes nothing. It asks whether a refill would pass a pause of that node.
 type scenario struct {
@@ -57,7 +56,6 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	first := lease.Lease{TTL: 10 * time.Second, Drift: 1600 * time.Millisecond, Guarded: true}
 	f.BoolVar(&first.Shared, "reader", false, "")
 	f.BoolVar(&first.NoRefill, "no-refill", false, "")
-	f.DurationVar(&first.RestoresFor, "limit", math.MaxInt64, "")
 	lostAt := f.Duration("since", 0, "when the pause began")
 	guard := f.Duration("guard", first.TTL, "")
 	require.NoError(t, f.Parse(flags))

@@ -14,7 +14,7 @@ import (
 )
 
 // TestOneHolderWithNoOption plays the histories of [TestOneHolderThroughEvictions] with Lockers that get
-// only addresses and a dialer. All nodes restart and evict keys, and a single one also fails over.
+// only addresses and a dialer. The nodes restart, fail over, are flushed and evict keys.
 func TestOneHolderWithNoOption(t *testing.T) {
 	harness.RedirectDefaultLog(t, slog.DiscardHandler)
 	for _, d := range deployments {
@@ -26,11 +26,7 @@ func TestOneHolderWithNoOption(t *testing.T) {
 				return
 			}
 
-			events := []string{"eviction", "start with data", "start without data", "readers overlapped"}
-			if d.nodes == 1 {
-				events = append(events, "lag", "promotion")
-			}
-			for _, what := range events {
+			for _, what := range []string{"eviction", "start with data", "start without data", "flush", "lag", "promotion", "readers overlapped"} {
 				require.Greater(t, s.counts[what], s.counts["histories"]/10, what)
 			}
 		})

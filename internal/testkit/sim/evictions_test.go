@@ -42,7 +42,11 @@ func TestEvictionsThatAreAcceptedAreFoundOut(t *testing.T) {
 }
 
 func playEvictions(seed uint64, g guard, options ...redlock.Option) *record {
-	return newSite(seed, g, 1+2*int(seed%2)).playAccidents(options...)
+	nodes := 3
+	if g.name == failoverGuard && seed%2 == 0 { // A single node has no other guard.
+		nodes = 1
+	}
+	return newSite(seed, g, nodes).playAccidents(options...)
 }
 
 // playAccidents lets processes with these options compete while things happen to the nodes.
@@ -69,12 +73,7 @@ func (s *site) playAccidents(options ...redlock.Option) *record {
 
 // accident makes something happen to a node, or nothing.
 func (s *site) accident(node, clients int) {
-	kinds := 8
-	if s.guard.name == failoverGuard {
-		kinds = 11
-	}
-
-	switch kind := s.random.IntN(kinds); kind {
+	switch kind := s.random.IntN(12); kind {
 	case 0:
 	case 1, 2:
 		s.restart(node, 0, kind == 1)
@@ -82,15 +81,28 @@ func (s *site) accident(node, clients int) {
 		s.befalls(node, "lag")
 		s.pairs[node].Lag()
 	case 9, 10:
-		var staleUntil []time.Time
-		for range clients {
-			staleUntil = append(staleUntil, time.Now().Add(time.Duration(s.random.IntN(2))*addressLag))
-		}
-		s.befalls(node, "promotion")
-		s.pairs[node].Promote(staleUntil)
+		s.promote(node, clients)
+	case 11:
+		s.flush(node)
 	default:
 		s.evict(node, s.someKeys(node)...)
 	}
+}
+
+// promote lets the replica take over. Only the failover guard allows the old master to go on meanwhile.
+func (s *site) promote(node, clients int) {
+	if old := s.master(node); s.guard.name != failoverGuard {
+		s.replace(node, 0)
+		old.Start(nil) // It is the next replica.
+		return
+	}
+
+	var staleUntil []time.Time
+	for range clients {
+		staleUntil = append(staleUntil, time.Now().Add(time.Duration(s.random.IntN(2))*addressLag))
+	}
+	s.befalls(node, "promotion")
+	s.pairs[node].Promote(staleUntil)
 }
 
 // runProcess tries for the lock a few times, with a Locker that knows nothing of the past.

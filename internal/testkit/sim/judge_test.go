@@ -291,8 +291,10 @@ func (w *world) failed(p *process, err error, c call) {
 	if errors.Is(err, redlock.ErrNoQuorum) {
 		w.counts["ErrNoQuorum"]++
 		// A late reply may have come when too many had failed already. Without a refusal nobody is known to hold the lock.
-		// At the caller's deadline, nodes that are silent make an outage before they have failed.
-		silent := errors.Is(err, context.DeadlineExceeded) && failed.Granted+failed.Refused < failed.Quorum
+		// Nodes that are silent make an outage before they have failed: at the caller's deadline, and for a
+		// cancelled caller after the node timeout. That one can wake before its pools do, if its process was frozen.
+		overdue := errors.Is(err, context.DeadlineExceeded) || (errors.Is(err, context.Canceled) && c.took(p) > nodeTimeout)
+		silent := overdue && failed.Granted+failed.Refused < failed.Quorum
 		if !tooLate(err) && !silent && failed.Refused > 0 && failed.Failed <= w.nodes-lease.Quorum(w.nodes) {
 			w.violatedLocked("%s: no quorum, though %d nodes failed: %v", p, failed.Failed, err)
 		}
@@ -304,11 +306,15 @@ func (w *world) failed(p *process, err error, c call) {
 	}
 }
 
+// took returns how long the call has lasted, by the clock of its process.
+func (c call) took(p *process) time.Duration {
+	return time.Duration(float64(time.Since(c.at)) * p.clock.Rate)
+}
+
 // outlastedMaxHold reports whether a quorum has granted the lock, but only after its maximum hold.
 // That exception to promise 6 needs no slow node, because an attempt can wait for rivals to withdraw.
 func (c call) outlastedMaxHold(p *process, failed *redlock.QuorumError) bool {
-	took := time.Duration(float64(time.Since(c.at)) * p.clock.Rate)
-	if c.maxHold == 0 || took < c.maxHold {
+	if c.maxHold == 0 || c.took(p) < c.maxHold {
 		return false
 	}
 	// The hold counts from the last attempt, which may have begun long after the call.
@@ -362,8 +368,8 @@ func (w *world) noteRefillLocked(at onNode, script *scripts.Script, reply any) {
 // Whether a refill was allowed depends on which replies the client has received, and the judge does not
 // know that. TestEveryState and TestALockThatAMajorityLostIsLost catch a refill that revives a deleted lock.
 func (w *world) refilledLocked(p *process, h *holder, failed *redlock.QuorumError) int {
-	if restores := w.nodes == 1 && !w.unguarded; failed.Granted == 0 && !restores {
-		return 0 // A lock that no node has must not be refilled, except on a single node that pauses.
+	if failed.Granted == 0 {
+		return 0 // A lock that no node has must not be refilled.
 	}
 	count := 0
 	for node, reply := range failed.Nodes {

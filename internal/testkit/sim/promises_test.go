@@ -53,6 +53,12 @@ func TestATieThatOutlastsTheMaximumHoldBreaksNoPromise(t *testing.T) {
 	replayRareEvent(t, 2953343087, "granted after the maximum hold")
 }
 
+// In this history, a process is frozen for three node timeouts, and its caller is cancelled meanwhile.
+func TestACallerThatWasFrozenAndCancelledBreaksNoPromise(t *testing.T) {
+	s := newControl(t, 100, func(uint64) *record { return playWorld(1365, nil) })
+	s.require(t, s.run(t))
+}
+
 // replayRareEvent judges the history of a seed many times, and requires that the judge counts the event.
 // Scheduling and jitter follow no seed, so only about a third of the replays get there.
 func replayRareEvent(t *testing.T, seed uint64, event string) {

@@ -110,9 +110,9 @@ func (r *record) logScriptLocked(node, client int, script *scripts.Script, keys,
 // plainName returns the name that a script has without a guard.
 func plainName(script *scripts.Script) string {
 	switch script.Name {
-	case "guard", "pausable_acquire":
+	case "guard":
 		return "acquire"
-	case "guard_share", "pausable_share":
+	case "guard_share":
 		return "share"
 	}
 	return script.Name

@@ -11,7 +11,6 @@ import (
 // counts from 0, and so can come to the same number by evicting a lock. Only renewals reach it in between.
 func TestAnEvictionIsNoticedThoughANewServerReachesTheStoredCount(t *testing.T) {
 	for _, o := range []ordeal{
-		{"a restart with data", underRestartGuard, 1, func(s *site) { s.restart(0, 0, false) }},
 		{"a restart with data", underFailoverGuard, 1, func(s *site) { s.restart(0, 0, false) }},
 		{"a promotion", underFailoverGuard, 1, func(s *site) { s.replace(0, 0) }},
 	} {

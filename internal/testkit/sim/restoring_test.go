@@ -16,8 +16,6 @@ const (
 	siteRenewal = siteGuard / 3
 	// siteValidity is for how long its holder relies on a renewal.
 	siteValidity = time.Duration(float64(siteGuard) * (1 - redlock.DefaultDriftFactor))
-	// siteRestoring is for how long after a renewal the failover guard lets it rely on a node's own promise.
-	siteRestoring = time.Duration(float64(siteGuard-secondFailover) * (1 - redlock.DefaultDriftFactor))
 	// reconnection is how long a holder may need to reach a node that is back, and to set its keys there.
 	reconnection = time.Second
 )
@@ -35,11 +33,11 @@ func (o ordeal) String() string { return o.name + " under the " + o.guard.name }
 var ordeals = []ordeal{
 	{"three nodes restart in turn", underRestartGuard, 3, func(s *site) { s.restartInTurn(shortestGap) }},
 	{"three nodes restart slowly in turn", underFailoverGuard, 3, func(s *site) { s.restartInTurn(secondFailover + shortestGap) }},
+	{"three nodes are flushed in turn", underRestartGuard, 3, (*site).flushInTurn},
 	{"three nodes evict in turn", underRestartGuard, 3, (*site).evictInTurn},
 	{"three nodes evict in turn", underFailoverGuard, 3, (*site).evictInTurn},
-	{"the only node restarts", underRestartGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteValidity), true) }},
-	{"the only node restarts", underFailoverGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteRestoring), true) }},
-	{"a replica without the lock takes over", underFailoverGuard, 1, func(s *site) { s.replace(0, s.outageWithin(siteRestoring)) }},
+	{"the only node restarts", underFailoverGuard, 1, func(s *site) { s.restart(0, s.outageWithin(siteValidity), true) }},
+	{"a replica without the lock takes over", underFailoverGuard, 1, func(s *site) { s.replace(0, s.outageWithin(siteValidity)) }},
 }
 
 // TestAPauseCostsNoHeldLock holds a renewed lock, whose TTL is the guard, as a writer or as two readers.
@@ -101,6 +99,14 @@ func (s *site) restartInTurn(gap time.Duration) {
 func (s *site) evictInTurn() {
 	for _, node := range s.random.Perm(len(s.pairs)) {
 		s.evict(node, append(s.someKeys(node), siteLock)...)
+		time.Sleep(siteRenewal + reconnection + between(s.random, 0, siteGuard))
+	}
+}
+
+// flushInTurn is [site.evictInTurn] for all keys, including the guard's.
+func (s *site) flushInTurn() {
+	for _, node := range s.random.Perm(len(s.pairs)) {
+		s.flush(node)
 		time.Sleep(siteRenewal + reconnection + between(s.random, 0, siteGuard))
 	}
 }

@@ -30,11 +30,8 @@ const (
 )
 
 var (
-	underRestartGuard = guard{restartGuard, redlock.WithRestartGuard(siteGuard), siteGuard * 5 / 4, []time.Duration{2 * time.Second, siteGuard}}
-	// The TTLs leave the margin, because a further failover may come during the pause.
-	underFailoverGuard = guard{
-		failoverGuard, redlock.WithFailoverGuard(siteGuard), siteGuard + secondFailover, []time.Duration{2 * time.Second, siteGuard - secondFailover},
-	}
+	underRestartGuard  = guard{restartGuard, redlock.WithRestartGuard(siteGuard), siteGuard * 5 / 4, []time.Duration{2 * time.Second, siteGuard}}
+	underFailoverGuard = guard{failoverGuard, redlock.WithFailoverGuard(siteGuard), siteGuard + 2*secondFailover, []time.Duration{2 * time.Second, siteGuard}}
 )
 
 // A site is a history of one lock under a guard, on caches that have replicas.
@@ -63,7 +60,7 @@ func newSite(seed uint64, g guard, nodes int) *site {
 
 	const firstUser = 99
 	l := s.join(firstUser)
-	_, _ = l.TryAcquire(s.ctx, "first use") // That begins the first pause of the failover guard.
+	_, _ = l.TryAcquire(s.ctx, "first use") // That begins the first pause.
 	time.Sleep(time.Second)
 	_ = l.Close()
 	time.Sleep(g.pause + 2*time.Second)
@@ -156,6 +153,12 @@ func (s *site) restart(node int, down time.Duration, empty bool) {
 		s.befalls(node, "start with data")
 		s.master(node).Start(nil)
 	}
+}
+
+// flush empties a node, which keeps running.
+func (s *site) flush(node int) {
+	s.befalls(node, "flush")
+	s.master(node).Store((*sim.Store).Flush)
 }
 
 // replace stops a master for good. After some time, its address leads to the replica.

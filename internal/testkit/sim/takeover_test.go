@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-// The restart guard does not keep a newcomer from a server that has long been running, so two can hold the
-// lock after such a takeover. The first must learn of that, also if the second is gone when it reconnects.
+// A server that was prepared for its first use, and then takes over an address, has no pause left. So two
+// can hold the lock. The first must learn of that, also if the second is gone when it reconnects.
 func TestALockIsNotRestoredOnAServerThatHasNotPaused(t *testing.T) {
 	s := newSearch(t, 16, playTakeover)
 	s.require(t, s.run(t))
@@ -18,6 +19,7 @@ func TestALockIsNotRestoredOnAServerThatHasNotPaused(t *testing.T) {
 
 func playTakeover(seed uint64) *record {
 	s := newSite(seed, underRestartGuard, 1)
+	time.Sleep(2 * secondFailover) // A single node has the failover guard too.
 	s.pairs[0].Lag()
 	var role []redlock.LockOption
 	if s.random.IntN(2) == 0 {
@@ -27,6 +29,7 @@ func playTakeover(seed uint64) *record {
 	time.Sleep(between(s.random, 0, siteRenewal))
 
 	s.replace(0, 0)
+	s.master(0).Store((*sim.Store).Prepare)
 	s.master(0).SetApart(holdingClient, true)
 	if err := s.join(rivalClient).Do(s.ctx, siteLock, noWork); err != nil {
 		s.violated("the newcomer does not get the lock: %v", err)

@@ -243,11 +243,11 @@ func TestNodesInQuarantineDoNotCount(t *testing.T) {
 	a, err := admin.New(cluster.Addrs(), redlock.WithNodeTimeout(eventually), redlock.WithRestartGuard(time.Hour))
 	require.NoError(t, err)
 	defer a.Close()
-	found, err := a.Check(t.Context())
+	found, err := a.Prepare(t.Context())
 	require.NoError(t, err)
 	b := exporter.NewBoard()
 	b.Examine(found)
-	assert.Regexp(t, "^The restart guard pauses new locks for another 1h1", tables(t, b.View("", ""))["verdict"][0][1])
+	assert.Regexp(t, "^The guard pauses new locks for another 1h1", tables(t, b.View("", ""))["verdict"][0][1])
 }
 
 // column returns one cell of each row.
@@ -475,7 +475,7 @@ func TestAPauseIsNotShownAsAnOutage(t *testing.T) {
 	a, err := admin.New(addrs, redlock.WithNodeTimeout(eventually), redlock.WithFailoverGuard(time.Hour))
 	require.NoError(t, err)
 	defer a.Close()
-	found, err := a.Check(t.Context())
+	found, err := a.Prepare(t.Context())
 	require.NoError(t, err)
 	b := exporter.NewBoard()
 	b.Examine(found)

@@ -2,18 +2,14 @@ package exporter
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/onlooker"
-	"github.com/redquorum/go-redlock/internal/refusal"
-	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/slots"
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
@@ -33,14 +29,13 @@ const (
 // It belongs to one goroutine.
 type prober struct {
 	set       *node.Set
-	name      string          // begins the names of the locks that it asks for, and is their token
 	pauseEnds []time.Duration // for each node, the end of the last pause that was reported, by set.Clock
-	due       lease.Set       // the nodes on which the last probe has found a pause of the default guard due
+	due       lease.Set       // the nodes on which the last probe has found a pause due
 }
 
 func newProber(l *redlock.Locker) *prober {
 	set := onlooker.Of(node.SetOf(l))
-	return &prober{set: set, name: "redlock-probe-" + rand.Text(), pauseEnds: make([]time.Duration, len(set.Nodes))}
+	return &prober{set: set, pauseEnds: make([]time.Duration, len(set.Nodes))}
 }
 
 // awaitPause returns when a pause has begun or has begun again, when limit has passed, or when ctx ends.
@@ -50,7 +45,7 @@ func (p *prober) awaitPause(ctx context.Context, limit time.Duration) {
 	for {
 		select {
 		case <-time.After(probeEvery):
-			if probed, foreseen := p.probe(ctx), p.foresee(ctx); probed || foreseen {
+			if p.foresee(ctx) {
 				return
 			}
 		case <-ctx.Done():
@@ -59,55 +54,9 @@ func (p *prober) awaitPause(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// probe sends one call to each server that can get locks and has an explicit guard. It reports each pause only once,
-// so that a long pause does not cause a check after every probe.
-func (p *prober) probe(ctx context.Context) (newPause bool) {
-	type pause struct {
-		node int
-		end  time.Duration // 0 if the server has shown no pause
-	}
-
-	var calls []pool.Call
-	for i := range p.set.Nodes {
-		if !p.guarded(i) {
-			continue
-		}
-		for _, key := range p.keys(i) {
-			// Nobody holds this lock, so the script sets no key and nothing needs to be released.
-			// The effect makes both guards treat the call as a new acquisition all the same.
-			script := scripts.AcquireAgain([]string{key}, p.name, time.Second, scripts.Fencing{})
-			script.Effect = scripts.Grants
-			calls = append(calls, pool.Call{Script: script, Node: i})
-		}
-	}
-
-	replies := make(chan pause, len(calls)) // has room for all, so that a late reply blocks no pool
-	receiver := pool.ReceiverFunc(func(i int, r pool.Result) {
-		reply := pause{node: i}
-		if left := pauseIn(r.Err); left > 0 {
-			reply.end = p.set.Clock.Elapsed() + left
-		}
-		replies <- reply
-	})
-
-	for _, c := range calls {
-		c.To, c.Began = receiver, p.set.Clock.Elapsed()
-		p.set.Nodes[c.Node].Route(c.Script.Key).Start(c)
-	}
-
-	for range calls {
-		select {
-		case r := <-replies:
-			newPause = p.note(r.node, r.end) || newPause
-		case <-ctx.Done():
-			return newPause
-		}
-	}
-	return newPause
-}
-
-// foresee is probe for the default guard, whose pause a call would begin. It also reports if such a pause
-// has become due, or is due no more.
+// foresee reads the guard's state on each server that can get locks, because a call would begin a pause.
+// It reports whether a pause has begun, has become due, or is due no more. It reports each pause only
+// once, so that a long pause does not cause a check after every probe.
 func (p *prober) foresee(ctx context.Context) (changed bool) {
 	type outlook struct {
 		node int
@@ -129,8 +78,8 @@ func (p *prober) foresee(ctx context.Context) (changed bool) {
 				readers.Go(func() {
 					f := part.Forecast(ctx, p.set.Nodes[i].Server(key))
 					o.due = f.Due
-					if left := pauseIn(f.Refusal); left > 0 {
-						o.end = p.set.Clock.Elapsed() + left
+					if paused, ok := errors.AsType[*pool.PausedError](f.Refusal); ok {
+						o.end = p.set.Clock.Elapsed() + paused.Left
 					}
 				})
 			}
@@ -169,33 +118,11 @@ func (p *prober) keys(i int) (keys []string) {
 	// The search is bounded because a master can lose its last slot meanwhile.
 	found := make(map[*pool.Pool]bool)
 	for suffix := 0; len(keys) < servers && suffix < 16*slots.Count; suffix++ {
-		key := p.set.KeyPrefix + p.name + strconv.Itoa(suffix)
+		key := p.set.KeyPrefix + strconv.Itoa(suffix)
 		if server := n.Server(key); !found[server] {
 			found[server] = true
 			keys = append(keys, key)
 		}
 	}
 	return keys
-}
-
-// guarded reports whether a list that has node i has an explicit guard. If a move changes only the guards,
-// there is a single list, which obeys the previous guards too.
-func (p *prober) guarded(i int) bool {
-	hasGuard := func(c *config.Locker) bool {
-		return c != nil && c.Guard != config.DefaultGuard && (c.Node.RestartGuard > 0 || c.Node.FailoverGuard > 0)
-	}
-	lists := p.set.Lists
-	return lists.Current.Has(i) && hasGuard(p.set.Locker) ||
-		(lists.Previous.Has(i) || !lists.Moving()) && hasGuard(p.set.Previous)
-}
-
-// pauseIn returns what is left of the pause if err is the refusal of either guard, and otherwise 0.
-func pauseIn(err error) time.Duration {
-	if paused := (*pool.PausedError)(nil); errors.As(err, &paused) {
-		return paused.Left
-	}
-	if restarted := (*refusal.RestartedError)(nil); errors.As(err, &restarted) {
-		return restarted.Left
-	}
-	return 0
 }

@@ -25,8 +25,7 @@ import (
 
 const (
 	guard         = 10 * time.Second
-	restartPause  = 12500 * time.Millisecond // 1.25 × guard
-	failoverPause = 14 * time.Second         // guard + 4 s
+	failoverPause = 18 * time.Second // guard + 8 s
 	// noticed is the time between two probes, plus the half second that a check takes.
 	noticed = 2600 * time.Millisecond
 )
@@ -79,7 +78,7 @@ func TestAPauseThatBeginsBetweenTwoChecksIsShownWithinSeconds(t *testing.T) {
 		accident func(*redlocktest.Node) error
 		pause    time.Duration
 	}{
-		"restart guard, restart":   {redlock.WithRestartGuard(guard), restart, restartPause},
+		"restart guard, restart":   {redlock.WithRestartGuard(guard), restart, failoverPause},
 		"failover guard, restart":  {redlock.WithFailoverGuard(guard), restart, failoverPause},
 		"failover guard, failover": {redlock.WithFailoverGuard(guard), failOver, failoverPause},
 		"failover guard, flush":    {redlock.WithFailoverGuard(guard), flush, failoverPause},
@@ -99,12 +98,18 @@ func TestAPauseThatBeginsBetweenTwoChecksIsShownWithinSeconds(t *testing.T) {
 						addrs, opts = c.Addrs()[1:], append(opts, redlock.WithKeyPrefix("new:"))
 					}
 					x, addr := serve(t, c, addrs, opts...), c.Node(0).Addr()
+					client, err := redlock.New([]string{addr}, test.guard, redlock.WithDialer(c.Dial))
+					require.NoError(t, err)
+					defer client.Close()
 					time.Sleep(20 * time.Second)
 					require.Zero(t, x.pauseOf(t, addr), "the first pause has ended")
 
 					// The second accident begins the pause again while it is under way.
 					for range 2 {
 						require.NoError(t, test.accident(c.Node(0)))
+						synctest.Wait()
+						_, err := client.TryAcquire(t.Context(), "begins the pause")
+						require.ErrorIs(t, err, redlock.ErrNoQuorum)
 						time.Sleep(noticed)
 						require.GreaterOrEqual(t, x.pauseOf(t, addr), test.pause-noticed)
 						time.Sleep(3 * time.Second)
@@ -122,8 +127,11 @@ func TestProbesCauseOneCheckForEachPauseAndSetNoKey(t *testing.T) {
 		c := harness.NewCluster(t, 1)
 		serve(t, c, c.Addrs(), redlock.WithTTL(guard), redlock.WithFailoverGuard(guard))
 		n := c.Node(0)
+		time.Sleep(time.Second)
+		harness.Warm(t, harness.ColdLocker(t, c, redlock.WithFailoverGuard(guard)))
+
 		// Only a check subscribes.
-		time.Sleep(13 * time.Second)
+		time.Sleep(16 * time.Second)
 		assert.Equal(t, 2, n.CountOf("SUBSCRIBE"), "the first check, and one for the pause")
 
 		time.Sleep(5 * time.Second)
