@@ -14,21 +14,41 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
+// losses has the ways in which a node forgets all its locks.
+var losses = map[string]func(*testing.T, *nodes.Node){
+	"restart": func(_ *testing.T, n *nodes.Node) { n.RestartEmpty() },
+	"flush": func(t *testing.T, n *nodes.Node) {
+		t.Helper()
+		_, err := n.Do("FLUSHALL")
+		assert.NoError(t, err)
+	},
+}
+
 func TestWithNoOptionAMajorityThatForgotGrantsNothingUntilTheLockIsOver(t *testing.T) {
 	t.Parallel()
-	assert.Zero(t, overlapAfterRestarts(t), "the first lock was still valid when the second was granted")
+	for name, loss := range losses {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			assert.Zero(t, overlapAfter(t, loss), "the first lock was still valid when the second was granted")
+		})
+	}
 }
 
 // If this control finds no overlap, the test above proves nothing.
 func TestWithoutTheGuardAMajorityThatForgotGrantsTheLockAgain(t *testing.T) {
 	t.Parallel()
-	assert.Positive(t, overlapAfterRestarts(t, redlock.WithoutGuard()))
+	for name, loss := range losses {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			assert.Positive(t, overlapAfter(t, loss, redlock.WithoutGuard()))
+		})
+	}
 }
 
-// overlapAfterRestarts cuts a holder off from five nodes, and restarts three of them without their
-// data. It returns for how long that holder's lock is still valid when a rival gets it. The Lockers
-// have only the given options.
-func overlapAfterRestarts(t *testing.T, opts ...redlock.Option) time.Duration {
+// overlapAfter cuts a holder off from five nodes, and makes three of them lose their data. It returns
+// for how long that holder's lock is still valid when a rival gets it. The Lockers have only the given
+// options.
+func overlapAfter(t *testing.T, loss func(*testing.T, *nodes.Node), opts ...redlock.Option) time.Duration {
 	t.Helper()
 	c := nodes.Start(t, 5)
 	open := func(addrs []string) *redlock.Locker {
@@ -42,7 +62,7 @@ func overlapAfterRestarts(t *testing.T, opts ...redlock.Option) time.Duration {
 
 	// A busy Docker engine can take half a minute for the restarts. The later tries allow for that.
 	for _, ttl := range []time.Duration{redlock.DefaultTTL, 30 * time.Second, 90 * time.Second} {
-		// The veteran has seen the nodes grant locks, so it must notice by itself that they restart.
+		// The veteran has seen the nodes grant locks, so it must notice by itself that they forget.
 		warm, err := veteran.Acquire(t.Context(), "warm-up", redlock.WithTTL(ttl))
 		require.NoError(t, err)
 		releasedOrLate(t, warm)
@@ -52,11 +72,11 @@ func overlapAfterRestarts(t *testing.T, opts ...redlock.Option) time.Duration {
 		for _, p := range cable {
 			p.Refuse()
 		}
-		var restarts sync.WaitGroup
+		var accidents sync.WaitGroup
 		for _, n := range c.Nodes()[:3] {
-			restarts.Go(n.RestartEmpty)
+			accidents.Go(func() { loss(t, n) })
 		}
-		restarts.Wait()
+		accidents.Wait()
 
 		if first.Validity() > ttl/3 {
 			return overlapWith(t, first, ttl, veteran, open(c.Addrs()))

@@ -2,7 +2,6 @@ package redlock_test
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,9 +85,6 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		_, pause := addedBy(c, delayedRun)
 		withoutLocks := (setup.failover + pause).Truncate(time.Second)
 		want := []time.Duration{c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
-		if c.Guard == config.ExplicitGuard {
-			want = slices.Insert(want, 0, c.Node.FailoverGuard)
-		}
 
 		assert.Contains(t, rows[i][0], setup.link)
 		assert.Equal(t, want, timesIn(t, rows[i][1:]...), rows[i][0])

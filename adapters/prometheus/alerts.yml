@@ -108,7 +108,7 @@ groups:
           severity: critical
         annotations:
           summary: "Nodes of {{ $labels.locker }} forgot held locks ({{ $labels.reason }})"
-          description: "About {{ $value | printf \"%.0f\" }} in ten minutes. Two holders may have worked at the same time, unless a guard covered the loss, as the failover guard does in a failover. The runbook says how to tell."
+          description: "About {{ $value | printf \"%.0f\" }} in ten minutes. Two holders may have worked at the same time, unless the guard covered the loss, as it does in a restart or failover. The runbook says how to tell."
           runbook_url: https://github.com/redquorum/go-redlock/blob/main/docs/alerts.md#alert-redlock-locks-forgotten
 
       - alert: RedlockListsDiffer

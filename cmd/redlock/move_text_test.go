@@ -35,7 +35,7 @@ func TestSubcommandsShowTheListsOfNodes(t *testing.T) {
 		{plain, "check", 1, `error: holders\n.*"job".*"web1"`},
 		{moving, "inspect job", 0, `^job: held by web1 .*\n.* \(both\) .* web1\n.* \(new\) +free\n`},
 		{moving, "inspect --json job", 0, `"list":"both".*"previous_quorum":1}`},
-		{moving, "check --previous-failover-guard 0", 0, `(?s)\(both\).*verdict for the new list.*warning: assuming.*the new list is ready`},
+		{moving, "check --prepare --previous-failover-guard 0", 0, `(?s)\(both\).*verdict for the new list.*warning: assuming.*the new list is ready`},
 		{moving, "check --failover-guard 9s --failover-delay 20s --previous-failover-delay 0", 0, `delay 20s\nprevious list: .*delay 2s\n`},
 		{moving, "check --failover-guard 9s --failover-delay 20s --previous-failover-guard 0", 0, `delay 20s\nprevious list: .*restart guard 0s\n`},
 		{moving, "check --previous-failover-guard 9s", 0, `assumes .* on the previous list within 2s.*--previous-failover-delay`},

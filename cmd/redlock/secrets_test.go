@@ -102,7 +102,7 @@ func TestAPasswordThatIsPartOfAnotherValueIsNotShown(t *testing.T) {
 		{[]string{"REDLOCK_NODES=" + c.Node(2).Addr(), "REDLOCK_FAILOVER_GUARD=10s", "REDLOCK_KEY_PREFIX=lock:" + assignment}, false},
 	} {
 		env := append(test.env, "REDLOCK_NODE_TIMEOUT=10s")
-		_, report, warnings := program(t.Context(), env, "check")
+		_, report, warnings := program(t.Context(), env, "check", "--prepare")
 		status, _, log := program(t.Context(), env, "run", "-v", "--try", "--min-hold", "10s", "job", "--", "true")
 		assert.Equal(t, test.locks, status == 0, log)
 		assert.Contains(t, report, "REDLOCK_PASSWORD=…")

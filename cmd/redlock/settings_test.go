@@ -82,15 +82,17 @@ func TestTheVariablesForWaitingServeOnlyRunsThatWait(t *testing.T) {
 		tolerance  time.Duration
 		waits      bool
 	}{
-		{"", "", 5 * time.Second, false},
+		{"", "", 5 * time.Second, true},
 		{both, "", 15 * time.Second, true},
 		{both, "--wait 1", 15 * time.Second, true},
 		{both, "--outage-tolerance 1s --wait-for-guard=false", time.Second, false},
-		{both, "--try", 5 * time.Second, false},
-		{both, "--wait 0", 5 * time.Second, false},
-		{both, "--try --wait-for-guard", 5 * time.Second, true},
+		{both, "--try", 5 * time.Second, true},
+		{both, "--wait 0", 5 * time.Second, true},
+		{both, "--try --wait-for-guard=false", 5 * time.Second, false},
+		{"REDLOCK_WAIT_FOR_GUARD=false", "", 5 * time.Second, false},
+		{"REDLOCK_WAIT_FOR_GUARD=false", "--try", 5 * time.Second, true},
 		{"REDLOCK_OUTAGE_TOLERANCE=15s REDLOCK_WAIT_FOR_GUARD=false", "--once 1m", 5 * time.Second, true},
-		{"REDLOCK_OUTAGE_TOLERANCE=0", "", 0, false},
+		{"REDLOCK_OUTAGE_TOLERANCE=0", "", 0, true},
 		{"REDLOCK_OUTAGE_TOLERANCE=-1s REDLOCK_WAIT_FOR_GUARD=yes", "", 5 * time.Second, true},
 	} {
 		var c config.Locker

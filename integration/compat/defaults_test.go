@@ -3,10 +3,12 @@ package compat_test
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -36,6 +38,7 @@ func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
 			s.requireOneHolder(current.withNew(t, s.cable.Addrs()), old.withNew(t, s.addrs))
 		})
 	}
+	start("an upgrade of three", func(t *testing.T) { startSite(t, 3).requireNoOutage(old, current) })
 	start("without the guard", func(t *testing.T) {
 		s, off := startSite(t, 3), "REDLOCK_NO_GUARD=true"
 		assert.True(t, s.overlaps(old.withNew(t, s.cable.Addrs(), off), current.withNew(t, s.addrs, off)), "the other subtests prove nothing")
@@ -77,6 +80,43 @@ func (s site) requireOneHolder(holder, rival program) {
 	holder.must("release")
 
 	require.False(s.t, s.overlaps(holder, rival), "two holders")
+}
+
+// requireNoOutage takes the steps of an upgrade. An old process must get every lock meanwhile, and
+// must leave the new markers alone.
+func (s site) requireNoOutage(old, current release) {
+	s.t.Helper()
+	veteran := old.withNew(s.t, s.addrs)
+	veteran.acquire()
+	veteran.must("release")
+
+	run(s.t, ".", current.command, "check", "--prepare", "--nodes", strings.Join(s.addrs, ","), "--node-timeout", "10s")
+	written := s.markers()
+	newcomer := current.withNew(s.t, s.addrs)
+	newcomer.send("try")
+	require.Contains(s.t, newcomer.receive().Error, "pauses new locks")
+
+	for _, p := range []program{veteran, old.withNew(s.t, s.addrs)} {
+		p.tryUntil(func(r reply) bool {
+			require.NotContains(s.t, r.Error, "pauses")
+			return r.Error == ""
+		})
+		p.must("release")
+	}
+
+	newcomer.acquire()
+	veteran.requireTaken()
+	require.Equal(s.t, written, s.markers(), "the pause began again")
+}
+
+func (s site) markers() (values []string) {
+	s.t.Helper()
+	for _, server := range s.servers {
+		value, err := redis.String(server.Do("GET", "redlock:guard:"))
+		require.NoError(s.t, err)
+		values = append(values, value)
+	}
+	return values
 }
 
 // overlaps gives the holder the lock, cuts it off, and restarts all servers without their data. It

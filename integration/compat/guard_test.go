@@ -13,8 +13,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 )
 
-// pause is that of a guarded peer: its guard, and what the failover guard adds.
-const pause = time.Hour + 4*time.Second
+// pause is the longest of a guarded peer: its guard, and what the failover guard adds.
+const pause = time.Hour + 8*time.Second
 
 // guardedNode is one node whose peers use the failover guard. Tests date its marker back instead of
 // waiting for the pause to pass.
