@@ -124,5 +124,8 @@ func TestAWindowThatIsLongerThanAnExplicitGuardIsKept(t *testing.T) {
 		assert.True(t, run())
 		time.Sleep(time.Minute)
 		assert.False(t, run())
+
+		_, err := l.DoOnce(t.Context(), "other", time.Hour, nil, redlock.WithAutoRenew(false))
+		require.ErrorIs(t, err, redlock.ErrConfig, "without renewals, the window is the job's TTL")
 	})
 }

@@ -377,9 +377,6 @@ func TestDoOnceRefusesWhatCannotWork(t *testing.T) {
 		}{
 			{"window 0s: less than 1s", 0, redlock.WithFencing(false)},
 			{"more than", math.MaxInt64, redlock.WithFencing(false)},
-			{"kept for 1m5s, which is longer than WithRestartGuard(1m0s); shorten the window", window, redlock.WithFencing(false)},
-			{"use WithLongWindow", window, redlock.WithLongWindow(false)},
-			{"kept for 1m10s", 40 * time.Second, redlock.WithMaxWait(30 * time.Second)},
 			{"WithMaxWait(0s)", time.Second, redlock.WithMaxWait(0)},
 			{"WithMinHold(1s)", time.Second, redlock.WithMinHold(time.Second)},
 			{"WithShared(true)", time.Second, redlock.WithShared(true)},

@@ -168,9 +168,10 @@ func TestNeitherResumeNorAnExpiredHolderRestoresAKey(t *testing.T) {
 func TestAKeyIsNotRestoredOnAServerThatOnlyThisClientPauses(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
-		k := acquired(t, newLocker(t, c, bothGuards["restart guard"]), job)
+		k := acquired(t, newLocker(t, c, bothGuards["restart guard"]), job, redlock.WithAutoRenew(false))
 		c.Node(0).Delete(job)
 		require.NoError(t, c.Node(0).FailOver())
+		storedData{Cluster: c, t: t}.storeMarker(time.Hour) // The server has had its pause at another address.
 		time.Sleep(time.Second)
 
 		requireOutcome(t, k.Renew(t.Context()), redlock.ErrLost)

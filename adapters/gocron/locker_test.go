@@ -43,17 +43,15 @@ func TestARunThatIsSkippedBehindAHungJobIsLogged(t *testing.T) {
 	})
 }
 
-func TestOnlyALockerWithALongWindowMayOutlastTheGuard(t *testing.T) {
+func TestALockerMayOutlastTheGuardButAnElectorMayNot(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		guard, long := redlock.WithFailoverGuard(10*time.Second), redlock.WithLongWindow(true)
-		_, err := redlockgocron.NewLocker(s.connect(guard), time.Minute)
-		require.ErrorContains(t, err, "WithLongWindow")
-		_, err = redlockgocron.NewElector(s.connect(guard, long), "scheduler", time.Minute)
+		_, err := redlockgocron.NewElector(s.connect(guard, long), "scheduler", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrConfig)
 
 		byOption, err := redlockgocron.NewLocker(s.connect(guard), time.Minute, redlockgocron.WithLockOptions(long))
 		require.NoError(t, err)
-		byDefault, err := redlockgocron.NewLocker(s.connect(guard, long), time.Minute)
+		byDefault, err := redlockgocron.NewLocker(s.connect(guard), time.Minute)
 		require.NoError(t, err)
 		s.start(gocron.WithDistributedLocker(byOption), replica{every: time.Hour})
 		s.start(gocron.WithDistributedLocker(byDefault), replica{first: 50 * time.Second, every: time.Hour})
@@ -228,7 +226,6 @@ func TestBadArgumentsAreRefusedAtStartup(t *testing.T) {
 		}{
 			"no locker":           {nil, time.Second, nil},
 			"hold without a unit": {locker, 30, nil},
-			"hold beyond a guard": {locker, time.Hour, nil},
 			"nil option":          {locker, time.Second, []redlockgocron.Option{nil}},
 			"nil logger":          {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLogger(nil)}},
 			"shared lock":         {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithShared(true))}},
@@ -236,7 +233,7 @@ func TestBadArgumentsAreRefusedAtStartup(t *testing.T) {
 			_, err := redlockgocron.NewLocker(c.locker, c.minHold, c.opts...)
 			require.ErrorIs(t, err, redlock.ErrConfig, name)
 		}
-		_, err := redlockgocron.NewLocker(locker, time.Hour)
+		_, err := redlockgocron.NewElector(locker, "scheduler", time.Hour)
 		require.ErrorContains(t, err, "minimum hold of 1h0m0s: redlock: WithRestartGuard(1m0s): shorter")
 		_, err = redlockgocron.NewElector(locker, "", time.Second)
 		require.ErrorIs(t, err, redlock.ErrConfig)

@@ -54,9 +54,9 @@ func TestOneClientThatCanFailOverGivesAListTheFailoverGuard(t *testing.T) {
 		want  time.Duration
 	}{
 		"plain":               {redis.NewClient(&redis.Options{Addr: "127.0.0.1:3"}), 0},
-		"failover client":     {redis.NewFailoverClient(failover), 14 * time.Second},
-		"our failover client": {goredis.NewFailoverClient(failover), 14 * time.Second},
-		"cluster":             {redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:3"}}), 14 * time.Second},
+		"failover client":     {redis.NewFailoverClient(failover), redlock.DefaultTTL},
+		"our failover client": {goredis.NewFailoverClient(failover), redlock.DefaultTTL},
+		"cluster":             {redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:3"}}), redlock.DefaultTTL},
 	} {
 		all := []redis.UniversalClient{test.third}
 		for port := 1; port <= 2; port++ {

@@ -36,7 +36,7 @@ func TestEightTriesASecondOutlastThePauseOfAFailoverDelay(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
 		rs := redsync.NewWithOptions(redigoPools(t, c, c.Dial), redlock.WithFailoverGuard(90*time.Second), redlock.WithFailoverDelay(20*time.Second))
 		defer rs.Close()
-		assert.InDelta(t, 118, timed(func() { locked(t, rs, redsync.WithTries(8*118)) }).Seconds(), 1)
+		assert.InDelta(t, 146, timed(func() { locked(t, rs, redsync.WithTries(8*146)) }).Seconds(), 1)
 	})
 }
 

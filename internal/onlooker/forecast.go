@@ -197,18 +197,12 @@ func (r *reading) readMarker(keys guardKeys, term string, cannot error) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w without TIME: %w", cannot, err)
-	case !valid, !r.isNamed(id), term != "" && term != r.Term:
+	case !valid, id != r.info["master_replid"] && id != r.info.MarkerID(), term != "" && term != r.Term:
 		r.Due = true
 	case left > 0:
 		r.paused(left)
 	}
 	return nil
-}
-
-// isNamed reports whether the guard takes a marker with that id for this server's.
-func (r *reading) isNamed(id string) bool {
-	takesAnyID := r.part.foreseen.Failover == 0 || r.part.ImpliedFailover
-	return id == r.info["master_replid"] || (takesAnyID && id == r.info.MarkerID())
 }
 
 // paused notes a pause that is under way, unless a longer one is known.

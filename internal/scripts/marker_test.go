@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -65,6 +66,30 @@ func TestTheMarkerNamesTheRunIDUnlessAPromotionShows(t *testing.T) {
 			state := test.server.check(n, guard)
 			require.Equal(n.t, test.want, state.ID, name)
 			require.Equal(n.t, test.pauses, state.Left > 0, name)
+		}
+	})
+}
+
+func TestAFailoverGuardTakesOverTheMarkerWithoutAPause(t *testing.T) {
+	onNodes(t, func(n *node) {
+		n = n.forTest(n.t)
+		guard := scripts.Guard{KeyPrefix: n.prefix, Pause: time.Hour}
+		marker := guard.Keys()[0]
+
+		for _, call := range []*scripts.Call{guard.Check(), guard.Check().OrID(runID)} {
+			for formerID, pauses := range map[string]bool{noID: false, runID: true} {
+				n.do("SET", marker, runID+" 7")
+				reply, err := shownServer{formerID: formerID}.eval(n, call)
+				require.NoError(n.t, err)
+				state, err := scripts.ParseGuard(reply)
+				require.NoError(n.t, err)
+				require.Equal(n.t, pauses, state.Left > 0, "only a promotion begins a pause")
+
+				stored, err := redis.String(n.conn.Do("GET", marker))
+				require.NoError(n.t, err)
+				require.Regexp(n.t, "^"+replicationID, stored)
+				require.Equal(n.t, !pauses, strings.HasSuffix(stored, " 7"), stored)
+			}
 		}
 	})
 }
