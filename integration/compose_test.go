@@ -92,7 +92,7 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 	for _, addr := range addrs {
 		require.Eventually(t, func() bool {
 			size, err := ask(addr, "DBSIZE")
-			return err == nil && size == int64(0)
+			return err == nil && size == int64(1) // The guard's marker stays.
 		}, eventually, 10*time.Millisecond, "a key is left on %s", addr)
 	}
 

@@ -2,6 +2,7 @@
 package integration_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -37,14 +39,14 @@ func newGuardedLocker(t *testing.T, c *nodes.Cluster, opts ...redlock.Option) *r
 	return l
 }
 
-// requireNoKeys waits until no node that can be asked holds a key.
+// requireNoKeys waits until no node that can be asked holds a key, apart from the guard's marker.
 func requireNoKeys(t *testing.T, ns ...*nodes.Node) {
 	t.Helper()
 	for _, n := range ns {
 		var keys []string
 		require.Eventually(t, func() bool {
 			found, err := redis.Strings(n.Do("KEYS", "*")) // a busy node may reply too late
-			keys = found
+			keys = slices.DeleteFunc(found, scripts.IsGuardMarker)
 			return err == nil && len(keys) == 0
 		}, eventually, 10*time.Millisecond, "%s still holds %v", n, &keys)
 	}

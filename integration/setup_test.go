@@ -77,8 +77,7 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 
 	byDNS := readRecipe(t, manual.DNSRecipe)
 	byDNS.dir, byDNS.local = r.dir, r.local
-	// Check advises an explicit guard only to a client that has one.
-	byDNS.requireAdvice(r.local.Replace(r.blocks["sh"][0]) + "export REDLOCK_FAILOVER_GUARD=30s")
+	byDNS.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {
@@ -132,7 +131,7 @@ func TestTheRecipeForThreeServersWorksAlsoWithOneDown(t *testing.T) {
 	three := r.startThree()
 	out, err := r.shell(manual.AwaitingThePause.Text(t))
 	require.NoError(t, err, out)
-	r.use(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "no", FullMemory: "yes"})
+	r.use(verdict{NodeLoss: "yes", Restart: "yes", Failover: "yes", Flush: "yes", FullMemory: "yes"})
 
 	require.NoError(t, three[0].Kill())
 	out, err = r.shell("./program")

@@ -80,16 +80,16 @@ func TestTheVariablesForDevelopmentNeedNoPauseOnANewServer(t *testing.T) {
 	assert.NotContains(t, out, "guard's pause")
 
 	t.Log("an explicit guard stays on")
-	const guarded = "REDLOCK_FAILOVER_GUARD=10s redlock run --wait 2s hello -- true"
-	out, err = r.shell(guarded)
+	out, err = r.shell("REDLOCK_FAILOVER_GUARD=10s redlock run --try --wait-for-guard=false hello -- true")
 	require.Error(t, err, out)
-	out, err = r.shell("REDLOCK_WAIT_FOR_GUARD=true " + guarded)
-	require.NoError(t, err, out)
+	assert.Contains(t, out, "pauses new locks")
 }
 
 func TestEnvironmentsAreSeparateUnlessOnePrefixBeginsWithAnother(t *testing.T) {
 	t.Parallel()
 	f, _ := newFleetOfThree(t)
+	f.operate("for prefix in production: staging: lock:staging:; do redlock check --prepare --key-prefix $prefix; done")
+	f.awaitOutput("redlock check --key-prefix lock:staging:", "0 errors, 0 warnings")
 
 	out, err := f.shell(f.snippet(manual.TwoEnvironments))
 	require.NoError(t, err, out)
@@ -167,7 +167,7 @@ func TestTroubleshootingShowsWhatAHolderAndARestartLookLike(t *testing.T) {
 	require.NoError(t, three[1].Restart())
 	out, err = f.shell("redlock check")
 	require.NoError(t, err, out)
-	assert.Contains(t, out, "warning: uptime")
+	assert.Contains(t, out, "warning: pause")
 
 	// The page has the form of slog's default logger, and the command that of its text handler.
 	want := strings.TrimSpace(strings.TrimPrefix(f.snippet(manual.LineOfAPause), "WARN "))

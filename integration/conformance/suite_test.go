@@ -3,6 +3,7 @@ package conformance_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"go/ast"
 	"go/format"
@@ -13,17 +14,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/integration/nodes"
-	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/redlock"
 )
 
 const (
@@ -37,7 +37,7 @@ var differences = map[string]string{
 }
 
 // unguarded are the tests of redsync's that need the default guard turned off. They lock for an hour,
-// and a server grants that only once it has run for 75 minutes.
+// and a server grants that only 75 minutes after its first use.
 var unguarded = []string{"TestMutexLockUnlockSplit", "TestValid"}
 
 var changes = strings.NewReplacer(
@@ -135,18 +135,23 @@ func TestRedsyncsOwnTestsPassApartFromTheDifferences(t *testing.T) {
 	}
 }
 
-// awaitFirstPause waits until each node grants locks of up to 10 s under the default guard.
+// awaitFirstPause waits until the nodes grant locks of up to 10 s under the default guard, in both
+// databases of the harness.
 func awaitFirstPause(t *testing.T, cluster *nodes.Cluster) {
 	t.Helper()
-	const pause = 14 // seconds: 12.5, and one more because a server counts whole ones
+	var databases sync.WaitGroup
+	defer databases.Wait()
+
 	for _, n := range cluster.Nodes() {
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			text, err := redis.String(n.Do("INFO", "server"))
-			require.NoError(c, err)
-			uptime, err := strconv.Atoi(info.Parse(text)["uptime_in_seconds"])
-			require.NoError(c, err)
-			require.GreaterOrEqual(c, uptime, pause)
-		}, time.Minute, 200*time.Millisecond)
+		for _, database := range []string{"/0", "/1"} {
+			// On a single node, this guard pauses for 13 s, which outlasts the pause of several.
+			l, err := redlock.New([]string{"redis://" + n.Addr() + database}, redlock.WithRestartGuard(5*time.Second), redlock.WithNodeTimeout(time.Minute))
+			require.NoError(t, err)
+			databases.Go(func() {
+				assert.NoError(t, l.Do(t.Context(), "first use", func(context.Context, *redlock.Lock) error { return nil }))
+				assert.NoError(t, l.Close())
+			})
+		}
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 const (
 	renamed      = `rename-command DBSIZE ""`
 	denied       = "user default on >" + password + " ~* &* +@all -dbsize"
-	ownKeys      = "user default on >" + password + " ~*{a}* &* +@all"
+	ownKeys      = "user default on >" + password + " ~*{a}* ~redlock:guard:* ~redlock:called:* &* +@all"
 	ownAndDenied = ownKeys + " -dbsize"
 	login        = "requirepass " + password
 )

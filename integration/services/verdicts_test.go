@@ -57,10 +57,10 @@ const (
 )
 
 var (
-	redisVerdicts   = verdicts{"yes yes no yes", byAddress, yes, false}
-	clusterVerdicts = verdicts{"yes no no yes", allYes, yes, false}
-	opaqueVerdicts  = verdicts{"unknown unknown no unknown", "no no no unknown", yes, true}
-	noInfoVerdicts  = verdicts{"unknown unknown no unknown", allUnknown, unknown, true}
+	redisVerdicts   = verdicts{allYes, byAddress, yes, false}
+	clusterVerdicts = verdicts{allYes, allYes, yes, false}
+	opaqueVerdicts  = verdicts{allUnknown, "no no no unknown", yes, true}
+	noInfoVerdicts  = verdicts{allUnknown, allUnknown, unknown, true}
 )
 
 var verdictsOf = map[string]verdicts{
@@ -68,7 +68,7 @@ var verdictsOf = map[string]verdicts{
 	"HAProxy":                       redisVerdicts,
 	"ElastiCache, cluster mode off": redisVerdicts,
 	"Redis Cluster":                 clusterVerdicts,
-	"ElastiCache Serverless":        clusterVerdicts,
+	"ElastiCache Serverless":        {"yes no no yes", allYes, yes, false}, // Without a hash tag, it refuses the guard.
 	"twemproxy":                     noInfoVerdicts,
 	"Older Envoy":                   noInfoVerdicts,
 	"Envoy":                         {opaqueVerdicts.restartGuard, "no unknown no unknown", yes, true},

@@ -122,8 +122,8 @@ func (r *reading) read() error {
 
 func (r *reading) readUptime() error {
 	seconds, shown := r.info.Int("uptime_in_seconds")
-	if !shown || r.info["run_id"] == "" {
-		return fmt.Errorf("%w: INFO shows no run id or no uptime", refusal.ErrNoRestartGuard)
+	if !shown {
+		return fmt.Errorf("%w: INFO shows no uptime", refusal.ErrNoRestartGuard)
 	}
 
 	// Like a client, this allows for an uptime that has been rounded up.
