@@ -67,7 +67,7 @@ func TestTheGuardOfSeveralNodesNeedsNoFurtherConnections(t *testing.T) {
 		}
 
 		for _, node := range l.Nodes() {
-			assert.EqualValues(t, 1, node.Connects)
+			assert.Equal(t, 1, node.Connects)
 		}
 	})
 }
