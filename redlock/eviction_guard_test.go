@@ -125,7 +125,7 @@ func TestAServerThatEvictsNoMoreIsNotAskedForItsCount(t *testing.T) {
 	}
 	stats, err := redis.String(c.Do("INFO", "commandstats"))
 	require.NoError(t, err)
-	assert.NotRegexp(t, `cmdstat_info:calls=\d\d`, stats)
+	assert.Regexp(t, `cmdstat_info:calls=1?\d,`, stats, "each of the ten locks may read only the replication id")
 }
 
 func TestAHeldLockSurvivesEvictionsOnOneNodeAfterTheOther(t *testing.T) {
