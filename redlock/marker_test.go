@@ -125,7 +125,7 @@ func TestAWindowThatIsLongerThanAnExplicitGuardIsKept(t *testing.T) {
 		time.Sleep(time.Minute)
 		assert.False(t, run())
 
-		_, err := l.DoOnce(t.Context(), "other", time.Hour, nil, redlock.WithAutoRenew(false))
+		_, err := l.DoOnce(t.Context(), "other", time.Hour, func(context.Context, *redlock.Lock) error { return nil }, redlock.WithAutoRenew(false))
 		require.ErrorIs(t, err, redlock.ErrConfig, "without renewals, the window is the job's TTL")
 	})
 }
