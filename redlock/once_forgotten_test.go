@@ -70,6 +70,7 @@ func TestAJobWaitsToHearWhetherASecondNodeHasRestarted(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 3)
 		forgetOn(t, c, 2)
+		notice(t, c)
 		time.Sleep(window / 2)
 		c.Node(1).SetDelay(50 * time.Millisecond)
 

@@ -28,7 +28,8 @@ func TestTheJobRunsOnceOnFiveInstances(t *testing.T) {
 			require.NoError(t, cluster.Node(i).Restart())
 		}
 
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // The restarts are more than a window before the job.
+		// The restarts are more than a window before the job, which then waits for the guard's pause.
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		var late *redlock.Locker // as if the clock of its instance were behind
 		var instances sync.WaitGroup

@@ -22,15 +22,11 @@ func (g Guards) Covering(promise time.Duration) Guards {
 	return g
 }
 
-// Length returns the longer of the two guards, after the failover guard has got its margin for a second failover.
-func (g Guards) Length() time.Duration {
-	if g.Failover == 0 {
-		return g.Restart
-	}
-	return max(g.Restart, g.Failover+SecondFailover(g.Delay))
-}
+// Length returns the longest promise that the guards cover.
+func (g Guards) Length() time.Duration { return max(g.Restart, g.Failover) }
 
-// LongestPause returns the longer pause of the two guards, or 0 if both are off.
+// LongestPause returns the longer pause of the two guards, or 0 if both are off. That of the failover
+// guard has the margin for a second failover.
 func (g Guards) LongestPause() time.Duration {
 	if g.Failover == 0 {
 		return Quarantine(g.Restart)

@@ -269,20 +269,26 @@ func (h *chronicle) returnOf(process, node int, s spell) time.Duration {
 	return back
 }
 
-// latestPauseStart returns by when the pause after a restart has begun. The restart guard counts from the
-// process's next connection at the latest, and the failover guard from its own first run on the server.
+// latestPauseStart returns by when the pause after a restart has begun: at the guard's first run on the
+// server. On several nodes, a process may also count from its own next connection.
 func (h *chronicle) latestPauseStart(process, node int, s spell) time.Duration {
-	signs, isSign := h.returns, func(x exchange) bool { return x.at > s.to && x.node == node && x.process == process }
+	first := func(signs []exchange, isSign func(exchange) bool) time.Duration {
+		if i := slices.IndexFunc(signs, isSign); i >= 0 {
+			return signs[i].at
+		}
+		return h.now()
+	}
+
 	if h.current == 1 {
-		signs, isSign = h.guardRuns, func(x exchange) bool { return x.at > s.to && !h.refusesWritesAt(x.at) }
+		return first(h.guardRuns, func(x exchange) bool { return x.at > s.to && !h.refusesWritesAt(x.at) })
 	}
-	if i := slices.IndexFunc(signs, isSign); i >= 0 {
-		return signs[i].at
-	}
-	return h.now()
+	return max(
+		first(h.guardRuns, func(x exchange) bool { return x.at > s.to && x.node == node && !h.refusesWritesAt(x.at) }),
+		first(h.returns, func(x exchange) bool { return x.at > s.to && x.node == node && x.process == process }),
+	)
 }
 
-// refusesWritesAt reports whether some node does. The failover guard cannot note a pause there.
+// refusesWritesAt reports whether some node does. The guard cannot note a pause there.
 func (h *chronicle) refusesWritesAt(at time.Duration) bool {
 	return slices.ContainsFunc(h.spells, func(s spell) bool { return s.state.replies() && s.has(at) })
 }
