@@ -19,6 +19,10 @@ import (
 // longestWait outlasts a pause on a busy machine.
 const longestWait = time.Minute
 
+// uptimeRounding is by how much two processes can disagree on when a server has started, since each
+// reads an uptime in whole seconds. One may still pause for so long after another has got a lock.
+const uptimeRounding = 2 * time.Second
+
 // The subtests mostly wait for pauses, and t.Parallel would run only a few of them at once.
 func TestTheDefaultGuardWorksBesideTheReleaseBeforeIt(t *testing.T) {
 	t.Parallel()
@@ -89,6 +93,7 @@ func (s site) requireNoOutage(old, current release) {
 	veteran := old.withNew(s.t, s.addrs)
 	veteran.acquire()
 	veteran.must("release")
+	time.Sleep(uptimeRounding)
 
 	run(s.t, ".", current.command, "check", "--prepare", "--nodes", strings.Join(s.addrs, ","), "--node-timeout", "10s")
 	written := s.markers()
