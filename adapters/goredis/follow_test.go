@@ -49,9 +49,9 @@ func TestFollowingSetsNoDeadlineThatTheClientHasTurnedOff(t *testing.T) {
 	require.EqualValues(t, 1, dials.Load())
 }
 
-func TestFollowingOnlyShortensTheTimeoutOfAClient(t *testing.T) {
+func TestAQuestionOutlastsTheTimeoutOfAClient(t *testing.T) {
 	const none = -1
-	for timeout, want := range map[time.Duration]time.Duration{100 * time.Millisecond: 100 * time.Millisecond, time.Minute: time.Second, none: time.Second} {
+	for _, timeout := range []time.Duration{100 * time.Millisecond, time.Minute, none} {
 		synctest.Test(t, func(t *testing.T) {
 			c := redlocktest.StartPiped(t, 1)
 			dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -63,12 +63,14 @@ func TestFollowingOnlyShortensTheTimeoutOfAClient(t *testing.T) {
 			c.Node(0).Hang()
 			began := time.Now()
 			require.False(t, askWhetherMoved(t, client))
-			require.Equal(t, want, time.Since(began))
+			require.Equal(t, 15*time.Second, time.Since(began))
+			require.False(t, askWhetherMoved(t, client))
+			require.EqualValues(t, 1, client.PoolStats().Misses, "a question has made the client dial")
 		})
 	}
 }
 
-func TestQuestionsKeepTwoConnectionsOfAClientWithoutDeadlines(t *testing.T) {
+func TestQuestionsTakeOnlyIdleConnectionsOfAClientWithoutDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := redlocktest.StartPiped(t, 1)
 		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -89,11 +91,12 @@ func TestQuestionsKeepTwoConnectionsOfAClientWithoutDeadlines(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 		}
+		require.NoError(t, client.Ping(t.Context()).Err())
 		c.Node(0).SetReplyDelay(10 * time.Millisecond)
 		askThrice()
 		require.EqualValues(t, 3, answers.Load(), "Lockers that share a client must each get an answer")
 		c.Node(0).Hang()
 		askThrice()
-		require.EqualValues(t, 2, client.PoolStats().TotalConns)
+		require.EqualValues(t, 1, client.PoolStats().TotalConns)
 	})
 }
