@@ -99,7 +99,7 @@ func TestTheLogFollowsTheKindOfACauseButTheMonitorDoesNot(t *testing.T) {
 			require.Len(t, o.pass(time.Minute, c.first), 1, "another port is no other cause")
 			require.Len(t, o.pass(9*time.Second, c.next), 1, "the first cause may yet return")
 
-			logged := o.pass(2*time.Second, c.next)
+			logged := o.pass(10*time.Second, c.next) // Attempts that time out are some seconds apart.
 			require.Len(t, logged, 2)
 			require.ErrorIs(t, logged[1], c.next)
 

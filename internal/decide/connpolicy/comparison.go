@@ -13,6 +13,7 @@ type comparison struct {
 	first     int           // the number of the first dial that began after all the evidence
 	latest    Dialling      // the newest of its dials
 	slowAt    time.Duration // when that dial counts as slow; 0 once it does
+	againAt   time.Duration // no acquisition gets a second dial earlier; 0 from then on
 	causes    causes
 	takeover  takeover // the strongest that a cause or the finding has asked for
 	holdUntil time.Duration
@@ -59,10 +60,14 @@ func (p *Policy) startComparison(a *Action, cause causes, t takeover, holdUntil 
 		return
 	}
 
+	if c.phase == noComparison { // A quiet pool waits for as long as it has done without a dial.
+		c.againAt = v.Now + min(v.Now-p.conn.proof.at, longestQuiet)
+	}
 	if p.dials++; newEvidence {
 		c.first = p.dials
 	}
-	c.phase, c.latest, c.slowAt = dialling, Dialling{p.dials, v.Now}, v.Now+ConnectTimeouts*p.Timeout
+	c.phase, c.slowAt = dialling, v.Now+p.Attempt()
+	c.latest = Dialling{p.dials, v.Now, c.slowAt}
 	a.Do, a.Dial = a.Do|Dial, c.latest
 }
 

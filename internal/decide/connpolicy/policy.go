@@ -16,8 +16,8 @@ const (
 	// SlowLimit is for how long a dial, a lookup or a question goes on after its callers have stopped
 	// waiting. It allows for two name servers that are down.
 	SlowLimit = 15 * time.Second
-	// ConnectTimeouts is how many node timeouts connecting may take before another attempt begins
-	// beside it. TCP, TLS and the handshake are several round trips.
+	// ConnectTimeouts is how many node timeouts connecting may take, at least, before another attempt
+	// begins beside it. TCP, TLS and the handshake are several round trips.
 	ConnectTimeouts = 4
 	// LongIdle is the time without a call after which a router may have forgotten a connection.
 	LongIdle = 10 * time.Second
@@ -37,7 +37,8 @@ type Policy struct {
 	moves, cures backoff
 	falseAlarm   bool // the last comparison for a move has found no other master
 
-	askTook, dialTook recentTime // of questions and dials that have succeeded
+	askTook, dialTook recentTime    // of questions and dials that have succeeded
+	patience          time.Duration // with the next attempt to connect, if the server has not reacted to the last
 }
 
 // A recentTime is about the longest that something has taken recently.
@@ -131,7 +132,7 @@ func (p *Policy) Handle(e Event, v View) (a Action) {
 	case Drained:
 		p.drained(&a, v)
 	case Tested:
-		p.tested(e.Err == nil, v)
+		p.tested(e, v)
 	case Woke:
 		p.woke(&a, v)
 	}
@@ -162,8 +163,10 @@ func (p *Policy) woke(a *Action, v View) {
 }
 
 // waits returns the ends of the waits. Each is 0 unless it is in force.
-func (c *connection) waits() [4]*time.Duration {
-	return [...]*time.Duration{&c.question.holdUntil, &c.comparison.holdUntil, &c.comparison.slowAt, &c.proof.retryAt}
+func (c *connection) waits() [5]*time.Duration {
+	return [...]*time.Duration{
+		&c.question.holdUntil, &c.comparison.holdUntil, &c.comparison.slowAt, &c.comparison.againAt, &c.proof.retryAt,
+	}
 }
 
 // WakeAt returns when the policy next needs a [Woke] event, or 0 if it needs none.

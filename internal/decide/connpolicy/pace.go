@@ -1,0 +1,25 @@
+package connpolicy
+
+import "time"
+
+// Handshakes may be what a server lacks time for, and it also does those that a client has given up.
+// So slowness must make a client dial less often. Every kind of dial takes its pace from here.
+
+const (
+	// maxPatience bounds how much later than the others a busy client finds a server, if its dials have hung.
+	maxPatience = SlowLimit / 4
+	// longestQuiet bounds any other wait for a further dial. A caller's default tolerance is shorter, so
+	// a caller that nobody follows causes one dial, as it does when all is well.
+	longestQuiet = SlowLimit / 2
+)
+
+// Attempt notes that an attempt to connect begins. It returns for how long no other begins beside
+// it, unless there is news. That time grows by an eighth on average, until [Policy.Reacted].
+func (p *Policy) Attempt() time.Duration {
+	d := max(ConnectTimeouts*p.Timeout, p.dialTook.ample(), p.patience)
+	p.patience = min(d+p.Random(d/4+1), maxPatience)
+	return d
+}
+
+// Reacted notes that an attempt to connect has succeeded, or has been refused.
+func (p *Policy) Reacted() { p.patience = 0 }
