@@ -15,7 +15,7 @@ func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
 	defer p.mu.Unlock()
 	now := p.config.Clock.Elapsed()
 
-	r := poolhooks.Readiness{Silence: p.silenceLocked(now), RoundTrip: p.roundTrip.smoothed}
+	r := poolhooks.Readiness{Silence: p.silenceLocked(now), RoundTrip: p.roundTrip.smoothed, Promotion: p.longerPauseLocked(now, covered)}
 	if p.state == Suspect {
 		r.Failure = p.cause
 	}

@@ -103,6 +103,9 @@ func (r *reading) read() error {
 		return fmt.Errorf("%w without INFO: %w", cannot, err)
 	}
 	r.info = info.Parse(text)
+	if r.info.Promoted() && r.info["cluster_enabled"] != "1" {
+		r.Length += guards.Promotion
+	}
 
 	if guards.Restart > 0 {
 		if err := r.readUptime(); err != nil {
@@ -241,7 +244,7 @@ func (r *reading) readEvictions(key string) error {
 		seen = "0" // Another process has counted.
 	}
 
-	left, _, err := r.leftSince(began, r.Length)
+	left, _, err := r.leftSince(began, r.part.foreseen.LongestPause())
 	switch {
 	case err != nil:
 		return err

@@ -26,6 +26,7 @@ type Attempt struct {
 	Token    string
 	Failure  Failure
 	PauseEnd time.Duration // set if it is Paused
+	Longer   time.Duration // what a promotion then adds to the call's LongestPause
 }
 
 // Failure says why an attempt has failed.
@@ -180,7 +181,7 @@ func (c *Call) Missed(now time.Duration, a Attempt) Step {
 		return c.retry(now, c.draw(c.OutageRetry))
 	case Paused:
 		if c.WaitForGuard { // pause
-			c.pauseEnd = cmp.Or(c.pauseEnd, now+c.LongestPause)
+			c.pauseEnd = cmp.Or(c.pauseEnd, now+c.LongestPause+a.Longer)
 			c.waitEnd, c.attempts = max(c.waitEnd, min(a.PauseEnd, c.pauseEnd)+c.Wait), 0
 		}
 		return Step{Do: Peek, Thorough: true}

@@ -5,6 +5,13 @@
 --
 -- INFO shows any replica. A user without permission for it still finds one that is read-only, by a
 -- write that changes nothing.
+--
+-- A proxy may keep a connection open through a failover. So a renewal can name its master's replication id
+-- in ARGV 5, and that master's successor then refuses it. The client connects again, and sees the change.
+
+if ARGV[5] and string.find(tostring(redis.pcall('INFO', 'replication')), 'master_replid2:' .. ARGV[5], 1, true) then
+  return redis.error_reply('MASTERDOWN a promoted replica has taken over this connection')
+end
 
 local function replica()
   local info = redis.pcall('INFO', 'replication')

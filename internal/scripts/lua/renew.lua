@@ -2,7 +2,7 @@
 --
 -- KEYS  the lock keys; with fencing, as many counter keys behind them
 -- ARGV  1 token, 2 TTL in ms (0: only check, and change nothing), 3 (with fencing, or else empty) TTL of the counters in ms
---       4 (optional) the ms for which a key outlasts its lock; with less left, it counts as missing
+--       4 (optional) the ms that a key must have left, or it counts as missing; 5 (optional) see deny
 -- Reply 1 renewed, 0 a key is missing, -1 a key holds something else
 --
 -- PEXPIRE rather than SET: it works on a node that is out of memory. A TTL is
