@@ -121,10 +121,15 @@ func defaultSuffices(servers []*server, added guard) bool {
 		return added == failoverGuard
 	}
 
+	return (added == failoverGuard) == (defaultGuardsOf(c).Failover > 0)
+}
+
+// defaultGuardsOf returns the guards that a list would have if its user had chosen none.
+func defaultGuardsOf(c *config.Locker) config.Guards {
 	byDefault := config.Locker{}
 	byDefault.Node.FailoverDelay = c.Node.FailoverDelay
 	byDefault.SettleGuard(c.Nodes())
-	return (added == failoverGuard) == (byDefault.Node.FailoverGuard > 0)
+	return config.GuardsOf(byDefault.Node)
 }
 
 // sharedTTL returns the TTL to advise in place of a needed one, where no explicit guard allows for unequal
@@ -135,7 +140,7 @@ func sharedTTL(needed time.Duration) time.Duration { return max(needed, outage.E
 func equalTTLsAssumption(servers []*server, ttl time.Duration) string {
 	line := fmt.Sprintf("a TTL or minimum hold above %v is the same in all clients of its name; otherwise a lock can get two holders", config.DefaultTTL)
 	if ttl < outage.ExampleTTL && servers[0].fitting == failoverGuard {
-		line += fmt.Sprintf("; so if any has the TTL of %v from a recipe, give that to all", outage.ExampleTTL)
+		line += "; so if any has the longer TTL of a recipe, give that to all"
 	}
 	return line
 }

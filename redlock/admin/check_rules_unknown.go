@@ -106,9 +106,8 @@ func (n *server) unseenFailoverFinding() Finding {
 		return Finding{}
 	case n.replicated():
 		f.Seen = "a master with replicas, and neither Sentinels nor a cluster show how its address follows a failover"
-		f.Endangers = fmt.Sprintf("exclusion, if the address takes more than the failover delay of %v to follow, "+
-			"or returns to a replaced master", n.failoverDelay())
-		f.Fix = "verify both yourself, as " + manual + "failover-guard/setup.md#one-redis describes; " +
+		f.Endangers = fmt.Sprintf("exclusion, if the address takes more than the failover delay of %v to follow", n.failoverDelay())
+		f.Fix = "verify that yourself, as " + manual + "failover-guard/setup.md#one-redis describes; " +
 			"Check can judge only a redis+sentinel:// URL, a cluster, or servers without replicas"
 	case n.mayHaveReplicas():
 		f.Seen = "INFO does not show whether the server has replicas"

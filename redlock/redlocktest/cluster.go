@@ -83,7 +83,7 @@ func newCluster(n int, piped bool) (*Cluster, error) {
 		var err error
 		node.db, err = newDB()
 		if err == nil {
-			err = node.start(time.Now().Add(-firstUptime))
+			err = node.start(time.Now().Add(-firstUptime), "")
 		}
 		if err != nil {
 			c.Close()

@@ -57,7 +57,8 @@ func (n *Node) restore(key string, k replicatedKey) {
 
 // FailOver imitates a failover, in which the master is killed and a replica takes over at the same
 // address. The new master has all the data, unless you have called [Node.StopReplication] first. It
-// reports an uptime of one day, so it does not look like a restarted server.
+// reports an uptime of one day, so it does not look like a restarted server. It also shows that it has
+// been promoted, so on a single node, the guard gives it the longer pause of a failover.
 //
 // FailOver returns an error in the same cases as [Node.Restart].
 func (n *Node) FailOver() error {
@@ -78,5 +79,5 @@ func (n *Node) FailOver() error {
 	}
 	n.lagging = nil
 
-	return n.start(time.Now().Add(-24 * time.Hour))
+	return n.start(time.Now().Add(-24 * time.Hour), newRunID())
 }

@@ -17,7 +17,7 @@ import (
 type lineage struct {
 	replica    bool
 	promoted   bool
-	replicated bool   // It has or has had a replica, or has been one.
+	replicated bool   // It has a replica, or has lately had one or been one.
 	history    string // history is the replication id of a master.
 }
 
@@ -28,7 +28,7 @@ func lineageIn(fields info.Fields) lineage {
 	}
 
 	replicas, _ := fields.Int("connected_slaves")
-	l.replicated = l.promoted || replicas > 0 || fields["repl_backlog_active"] == "1"
+	l.replicated = replicas > 0 || fields["repl_backlog_active"] == "1"
 	return l
 }
 
@@ -60,7 +60,7 @@ func hash(id string) uint64 {
 // ExpectSuccessor returns a call that is safe even if a proxy gives its connection to this server's promoted
 // replica. The successor refuses a renewal, and pauses for longer. With isOwn, this server's own pause is longer too.
 func (s *Server) ExpectSuccessor(c *scripts.Call, longer time.Duration, isOwn bool) *scripts.Call {
-	if !s.replicated || s.Witnesses() != NoWitnesses {
+	if (!s.replicated && !s.promoted) || s.Witnesses() != NoWitnesses {
 		return c
 	}
 
