@@ -37,9 +37,9 @@ func slowRecipe(t *testing.T, section manual.Section) *recipe {
 
 func TestARecipeKeepsLocksThroughFailoversByDNS(t *testing.T) {
 	t.Parallel()
-	r := slowRecipe(t, manual.DNSRecipe)
-	const promotion = 15 * time.Second // as the recipe allows for
-	settings := append(readRecipe(t, manual.OneRedisRecipe).settings(), "requirepass PASSWORD", "masterauth PASSWORD")
+	r := slowRecipe(t, manual.OneRedisRecipe)
+	const promotion, caches = 3 * time.Second, 15 * time.Second // The recipe allows for their sum.
+	settings := append(r.settings(), "requirepass PASSWORD", "masterauth PASSWORD")
 	g, err := r.lab.Group("", 1, 0, settings...)
 	require.NoError(t, err)
 	first, second := g.Master, g.Replicas[0]
@@ -47,7 +47,7 @@ func TestARecipeKeepsLocksThroughFailoversByDNS(t *testing.T) {
 	r.local = strings.NewReplacer("rediss://", "redis://", "redis.example.com:6379", name.Addr())
 	promote := func(s *servers.Server) {
 		r.order(s, "REPLICAOF NO ONE")
-		time.Sleep(r.duration("FAILOVER_DELAY"))
+		time.Sleep(caches)
 		name.Retarget(s.Addr())
 	}
 

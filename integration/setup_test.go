@@ -75,9 +75,9 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 		assert.Regexp(c, `0 errors, 0 warnings, 0 infos(?s:.*)loss of a server +no\n(  one holder at a time .* yes\n){4}assumes `, printed)
 	}, time.Minute+eventually, time.Second)
 
-	byDNS := readRecipe(t, manual.DNSRecipe)
-	byDNS.dir, byDNS.local = r.dir, r.local
-	byDNS.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
+	quick := readRecipe(t, manual.QuickRecipe)
+	quick.dir, quick.local = r.dir, r.local
+	quick.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {

@@ -168,7 +168,7 @@ func TestNeitherResumeNorAnExpiredHolderRestoresAKey(t *testing.T) {
 func TestAKeyIsNotRestoredOnAServerThatOnlyThisClientPauses(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
-		k := acquired(t, newLocker(t, c, bothGuards["restart guard"]), job, redlock.WithAutoRenew(false))
+		k := acquired(t, newLocker(t, c, bothGuards["restart guard"], quickAddress), job, redlock.WithAutoRenew(false))
 		c.Node(0).Delete(job)
 		require.NoError(t, c.Node(0).FailOver())
 		storedData{Cluster: c, t: t}.storeMarker(time.Hour) // The server has had its pause at another address.
@@ -179,17 +179,17 @@ func TestAKeyIsNotRestoredOnAServerThatOnlyThisClientPauses(t *testing.T) {
 	})
 }
 
-func TestUnderAnExplicitGuardAKeyIsRestoredForAsLongAsItsLockIsValid(t *testing.T) {
-	for after, want := range map[time.Duration]error{8300 * time.Millisecond: nil, 8400 * time.Millisecond: redlock.ErrLost} {
+func TestAKeyThatIsRenewedByHandIsRestoredForAsLongAsItsLockHasHeadroom(t *testing.T) {
+	for after, want := range map[time.Duration]error{5300 * time.Millisecond: nil, 5500 * time.Millisecond: redlock.ErrNoQuorum, 8400 * time.Millisecond: redlock.ErrLost} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 1)
-			l := coldLocker(t, c, bothGuards["failover guard"])
+			l := coldLocker(t, c, bothGuards["failover guard"], quickAddress)
 			require.NoError(t, canLock(t.Context(), l, time.Minute))
 			c.Node(0).StopReplication()
 			k := acquired(t, l, job)
-			require.NoError(t, c.Node(0).FailOver())
 
 			time.Sleep(after)
+			require.NoError(t, c.Node(0).FailOver())
 			assert.ErrorIs(t, k.Renew(t.Context()), want, after)
 		})
 	}

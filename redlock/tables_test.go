@@ -43,7 +43,7 @@ func TestTheTableOfVariablesHasEachOneWithItsDefault(t *testing.T) {
 		"REDLOCK_TTL":              {unset.Lock.TTL},
 		"REDLOCK_OUTAGE_TOLERANCE": {unset.Lock.OutageTolerance},
 		"REDLOCK_NODE_TIMEOUT":     {unset.Node.Timeout},
-		"REDLOCK_FAILOVER_DELAY":   {connpolicy.DefaultDelay},
+		"REDLOCK_FAILOVER_DELAY":   {connpolicy.DefaultDelay, connpolicy.PromotionDelay},
 	}
 
 	var listed []string
@@ -69,12 +69,12 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 		variables []string
 		failover  time.Duration
 	}{
-		{"#one-redis", recipeVariables(t, manual.OneRedisRecipe), outage.Survived(30 * time.Second)},
+		{"#one-redis", recipeVariables(t, manual.OneRedisRecipe), outage.SurvivedPromotion(90 * time.Second)},
 		{"#one-redis", nil, 0},
-		{"#a-failover-by-dns", recipeVariables(t, manual.DNSRecipe), outage.Survived(90 * time.Second)},
-		{"#sentinels", recipeVariables(t, manual.SentinelsRecipe), outage.OfSentinels(5 * time.Second)},
+		{"#an-address-that-moves-quickly", recipeVariables(t, manual.QuickRecipe), outage.Survived(30 * time.Second)},
+		{"#sentinels", withWitnesses(recipeVariables(t, manual.SentinelsRecipe)...), outage.OfSentinels(5 * time.Second)},
 		{"#sentinels", advisedVariables(defaultSentinels), defaultSentinels},
-		{"#redis-cluster", recipeVariables(t, manual.ClusterRecipe), outage.OfCluster(5 * time.Second)},
+		{"#redis-cluster", withWitnesses(recipeVariables(t, manual.ClusterRecipe)...), outage.OfCluster(5 * time.Second)},
 		{"#redis-cluster", advisedVariables(defaultCluster), defaultCluster},
 	}
 	rows := manual.AllSetups.Rows(t)
@@ -83,10 +83,27 @@ func TestTheTableOfSetupsHasTheTimesOfTheRecipes(t *testing.T) {
 	for i, setup := range setups {
 		c := settingsOf(t, setup.variables)
 		_, pause := addedBy(c, delayedRun)
+		if setup.failover > 0 {
+			pause = pauseAfterFailover(c)
+		}
 		withoutLocks := (setup.failover + pause).Truncate(time.Second)
 		want := []time.Duration{c.Lock.TTL, c.Lock.OutageTolerance, pause, withoutLocks}
 
 		assert.Contains(t, rows[i][0], setup.link)
 		assert.Equal(t, want, timesIn(t, rows[i][1:]...), rows[i][0])
+	}
+}
+
+func TestTheTableForOneAddressHasTheTimesOfAPromotion(t *testing.T) {
+	rows := manual.BehindOneAddress.Rows(t)
+	require.NotEmpty(t, rows)
+
+	for _, row := range rows {
+		ttl := timesIn(t, row[0])[0]
+		want := []time.Duration{outage.SurvivedPromotion(ttl), pauseAfterFailover(settingsOf(t, []string{"TTL=" + ttl.String()}))}
+		if want[0] == 0 {
+			want = want[1:]
+		}
+		assert.Equal(t, want, timesIn(t, row[1:]...), row[0])
 	}
 }

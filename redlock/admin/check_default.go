@@ -121,15 +121,10 @@ func defaultSuffices(servers []*server, added guard) bool {
 		return added == failoverGuard
 	}
 
-	return (added == failoverGuard) == (defaultGuardsOf(c).Failover > 0)
-}
-
-// defaultGuardsOf returns the guards that a list would have if its user had chosen none.
-func defaultGuardsOf(c *config.Locker) config.Guards {
 	byDefault := config.Locker{}
 	byDefault.Node.FailoverDelay = c.Node.FailoverDelay
 	byDefault.SettleGuard(c.Nodes())
-	return config.GuardsOf(byDefault.Node)
+	return (added == failoverGuard) == (byDefault.Node.FailoverGuard > 0)
 }
 
 // sharedTTL returns the TTL to advise in place of a needed one, where no explicit guard allows for unequal

@@ -19,7 +19,10 @@ func TestCheckAdvisesNoGuardThatTheDefaultMakesNeedless(t *testing.T) {
 		{1, unchanged, "TTL=2h KEY_PREFIX=lock:", ""},
 		{3, unchanged, "", ""},
 		{1, clustered, "", ""},
-		{1, withReplica, "KEY_PREFIX=lock:", "KEY_PREFIX=lock: TTL=30s OUTAGE_TOLERANCE=15s"},
+		{1, withReplica, "KEY_PREFIX=lock:", "KEY_PREFIX=lock: TTL=90s OUTAGE_TOLERANCE=20s"},
+		{1, withReplica, "TTL=30s OUTAGE_TOLERANCE=15s", "TTL=90s OUTAGE_TOLERANCE=20s"},
+		{1, withReplica, "TTL=30s OUTAGE_TOLERANCE=15s FAILOVER_DELAY=2s", ""},
+		{1, shows("master_replid2", "f1"), "", ""}, // It has no replica.
 		{1, withReplica, "TTL=10s", ""},
 		{1, watched(time.Second), "OUTAGE_TOLERANCE=1s", "OUTAGE_TOLERANCE=10s"},
 		{1, defaultSentinels, "", "TTL=90s OUTAGE_TOLERANCE=40s"},
@@ -59,9 +62,9 @@ func TestTheURLOfSentinelsComesWithoutAGuard(t *testing.T) {
 }
 
 func TestTheDefaultGuardAssumesEqualLongTTLs(t *testing.T) {
-	assert.Regexp(t, `above 10s is the same .* two holders; .* 30s from a recipe`, otherClientsAssumptions(serversWith(t, 1, "")))
+	assert.Regexp(t, `above 10s is the same .* two holders; .* TTL of a recipe`, otherClientsAssumptions(serversWith(t, 1, "")))
 	assert.Regexp(t, `above 10s is the same .* two holders]$`, otherClientsAssumptions(serversWith(t, 3, "")))
 	assert.True(t, slices.ContainsFunc(assumptions(serversWith(t, 1, "", withReplica)), func(line string) bool {
-		return strings.Contains(line, "pauses for 38s")
+		return strings.Contains(line, "pauses for 118s")
 	}))
 }

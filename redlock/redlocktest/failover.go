@@ -79,5 +79,5 @@ func (n *Node) FailOver() error {
 	}
 	n.lagging = nil
 
-	return n.start(time.Now().Add(-24 * time.Hour), newRunID())
+	return n.start(time.Now().Add(-24*time.Hour), newRunID())
 }

@@ -80,7 +80,7 @@ func TestAPauseThatBeginsBetweenTwoChecksIsShownWithinSeconds(t *testing.T) {
 	}{
 		"restart guard, restart":   {redlock.WithRestartGuard(guard), restart, failoverPause},
 		"failover guard, restart":  {redlock.WithFailoverGuard(guard), restart, failoverPause},
-		"failover guard, failover": {redlock.WithFailoverGuard(guard), failOver, failoverPause},
+		"failover guard, failover": {redlock.WithFailoverGuard(guard), failOver, failoverPause + 20*time.Second},
 		"failover guard, flush":    {redlock.WithFailoverGuard(guard), flush, failoverPause},
 	} {
 		for _, setup := range []string{"one list", "previous list", "previous guard"} {
