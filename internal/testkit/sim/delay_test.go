@@ -19,7 +19,7 @@ import (
 )
 
 func TestTheFailoverDelayCoversASlowName(t *testing.T) {
-	s := newSearch(t, 160, func(seed uint64) *record { return playSlowName(seed, 1) })
+	s := newSearch(t, 160, func(seed uint64) *record { return playSlowName(seed, withDelay(1)) })
 	s.require(t, s.run(t))
 	if isBroad() {
 		for _, use := range slowNameUses {
@@ -29,8 +29,38 @@ func TestTheFailoverDelayCoversASlowName(t *testing.T) {
 }
 
 func TestAFailoverDelayThatIsTooShortIsFoundOut(t *testing.T) {
-	s := newControl(t, 400, func(seed uint64) *record { return playSlowName(seed, 0.5) })
+	s := newControl(t, 400, func(seed uint64) *record { return playSlowName(seed, withDelay(0.5)) })
 	require.NotNil(t, s.run(t))
+}
+
+func TestAnAddressHas20SecondsToReachAPromotedReplica(t *testing.T) {
+	s := newSearch(t, 96, func(seed uint64) *record { return playSlowName(seed, withoutDelay(20*time.Second)) })
+	s.require(t, s.run(t))
+	if isBroad() {
+		for _, use := range slowNameUses {
+			require.Greater(t, s.counts[string(use)], s.counts["histories"], use)
+		}
+	}
+}
+
+func TestAnAddressThatTakesLongerIsFoundOut(t *testing.T) {
+	s := newControl(t, 400, func(seed uint64) *record { return playSlowName(seed, withoutDelay(40*time.Second)) })
+	require.NotNil(t, s.run(t))
+}
+
+// A nameSetup says how slow a name is, and what its clients know of that.
+type nameSetup struct {
+	guard, lag [2]time.Duration // the least and the most
+	share      float64          // The clients' failover delay is at least this share of the lag, or else is not set.
+}
+
+func withDelay(share float64) nameSetup {
+	return nameSetup{[2]time.Duration{2 * time.Second, 20 * time.Second}, [2]time.Duration{4 * time.Second, 30 * time.Second}, share}
+}
+
+// withoutDelay has guards on both sides of the TTL with which a lock has the headroom to go on.
+func withoutDelay(lag time.Duration) nameSetup {
+	return nameSetup{guard: [2]time.Duration{2 * time.Second, 45 * time.Second}, lag: [2]time.Duration{lag * 3 / 4, lag}}
 }
 
 // A lockUse is a way to use a lock that the guard accepts.
@@ -59,12 +89,11 @@ type slowName struct {
 	keptUntil map[string]time.Time   // the end of each name's minimum hold or window; guarded by mu
 }
 
-// playSlowName gives the clients a failover delay of at least that share of the name's true lag.
-func playSlowName(seed uint64, share float64) *record {
+func playSlowName(seed uint64, setup nameSetup) *record {
 	const clients, names = 3, 4
 	r := rand.New(rand.NewPCG(seed, 0))
 	h := &slowName{
-		record: newRecord(seed), guard: between(r, 2*time.Second, 20*time.Second), lag: between(r, 4*time.Second, 30*time.Second),
+		record: newRecord(seed), guard: between(r, setup.guard[0], setup.guard[1]), lag: between(r, setup.lag[0], setup.lag[1]),
 		locks: map[*redlock.Lock]bool{}, keptUntil: map[string]time.Time{},
 	}
 	rate := pick(r, []float64{1, 1 - redlock.DefaultDriftFactor}) // of all clocks but the servers', that of DNS included
@@ -76,6 +105,7 @@ func playSlowName(seed uint64, share float64) *record {
 
 	cluster := sim.NewCluster(1, seed)
 	pair := cluster.NewPair(0)
+	pair.Show()
 	for client := range clients {
 		partitioned, period := r.IntN(2) == 0, between(r, 300*time.Millisecond, lag/3)
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -88,7 +118,7 @@ func playSlowName(seed uint64, share float64) *record {
 			}
 			return pair.Dial(ctx, client)
 		}
-		delay := time.Duration(float64(h.lag) * share * pick(r, []float64{1, 1, 1.5}))
+		delay := time.Duration(float64(h.lag) * setup.share * pick(r, []float64{1, 1, 1.5}))
 		l, err := newLocker(cluster.Addrs(), redlock.WithFailoverGuard(h.guard), redlock.WithFailoverDelay(delay), redlock.WithTTL(h.guard),
 			redlock.WithDialer(dial), harness.WithClock(harness.RatedClock{Clock: clock.System(), Rate: rate}))
 		if err != nil {

@@ -1,0 +1,110 @@
+package sim_test
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/sim"
+)
+
+func TestAnOldMasterPausesWhenTheAddressLeadsBack(t *testing.T) {
+	for name, meanwhile := range map[string]func(*sim.Store){
+		"it has lost its replica":       func(*sim.Store) {},
+		"it has a replica again by now": (*sim.Store).SyncReplica,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				v := newService(t)
+				holder, w := v.client(v.old)
+				require.Zero(t, v.pauseOf(holder))
+
+				v.pair.Promote(nil)
+				w.lead(v.next)
+				time.Sleep(2 * time.Second)
+				k := v.hold(holder)
+
+				v.old.Store(meanwhile)
+				v.next.Stop()
+				newcomer, _ := v.client(v.old)
+				require.True(t, v.contend(newcomer, k, time.Minute))
+			})
+		})
+	}
+}
+
+func TestTheDeathOfAReplicaPausesOnlyARareCallerAndOnlyOnce(t *testing.T) {
+	for interval, want := range map[time.Duration]time.Duration{time.Second: 0, 9 * time.Second: 0, time.Minute: usualPause} {
+		synctest.Test(t, func(t *testing.T) {
+			v := newService(t)
+			l, _ := v.client(v.old)
+			require.Zero(t, v.pauseOf(l))
+			time.Sleep(time.Minute)
+			require.Zero(t, v.pauseOf(l), "silence alone")
+
+			v.old.Store((*sim.Store).LoseReplica)
+			var paused time.Duration
+			for range 20 {
+				time.Sleep(interval)
+				paused += v.pauseOf(l)
+			}
+			assert.Equal(t, want, paused, interval)
+		})
+	}
+}
+
+// The clients call in step, so that each would always reach the same server if it dialled only for its proofs.
+func TestAnAddressThatTakesTurnsGrantsNothing(t *testing.T) {
+	for _, servers := range []int{2, 3} {
+		for _, clients := range []int{1, servers, 8} {
+			t.Run(fmt.Sprintf("%d servers, %d clients", servers, clients), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					cluster := sim.NewCluster(servers, 1)
+					cluster.SetSteady()
+					t.Cleanup(func() { time.Sleep(time.Minute) })
+					var turn atomic.Int64
+					next := func() *sim.Node { return cluster.Node(int(turn.Add(1)) % servers) }
+
+					var callers sync.WaitGroup
+					for client := range clients {
+						l := lockerVia(t, client, next)
+						callers.Go(func() {
+							var errs []error
+							for range 240 {
+								_, err := l.TryAcquire(t.Context(), siteLock)
+								assert.Error(t, err)
+								errs = append(errs, err)
+								time.Sleep(250 * time.Millisecond)
+							}
+							assert.Contains(t, fmt.Sprint(errs), "several running masters in turn")
+						})
+						time.Sleep(20 * time.Millisecond)
+					}
+					callers.Wait()
+				})
+			})
+		}
+	}
+}
+
+func TestAFailoverAndBackIsNoTakingOfTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newService(t)
+		l, w := v.client(v.old)
+		require.Zero(t, v.pauseOf(l))
+
+		for range 3 {
+			v.pair.Promote(nil)
+			v.pair.Other().Store((*sim.Store).Demote)
+			w.lead(v.pair.Master())
+			time.Sleep(2 * time.Second)
+			require.Equal(t, promotedPause, v.pauseOf(l))
+		}
+	})
+}
