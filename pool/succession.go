@@ -7,6 +7,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool/internal/dial"
 )
 
@@ -22,18 +23,28 @@ type succession struct {
 	tenure connpolicy.Tenure
 	since  time.Duration // The address has led to the server of that tenure by this time.
 
+	// reliesUntil is when the locks end at the latest that this pool has got or renewed on any master.
+	reliesUntil time.Duration
+
 	// demoted is a server that has been seen as a replica, and not as a master since. It is 0 if there is none.
 	demoted uint64
 }
 
-// noteServerLocked takes in what a new connection to the server in use has shown.
-func (p *Pool) noteServerLocked(s *dial.Server) {
+// noteServerLocked takes in what the newest connection to the server of l has shown.
+func (p *Pool) noteServerLocked(l *link) {
+	s := l.latest.Load()
 	p.noteEvictionLocked(s.Eviction())
 
 	m, tenure := &p.succession, s.Tenure()
 	if tenure != m.tenure {
-		p.turns.leave(m.tenure.Server, tenure.Server)
+		isBack := p.turns.leave(m.tenure, tenure)
 		m.tenure, m.since = tenure, p.config.Clock.Elapsed()
+
+		// This master has missed what the other has granted and renewed. It cannot tell that by itself
+		// if slow clients have kept it busy.
+		if isBack && m.since < m.reliesUntil && p.noticesTurns(l) {
+			p.askRoleLocked(l, true, func(scripts.Role) {})
+		}
 	}
 
 	switch {
@@ -79,7 +90,7 @@ func (p *Pool) strandedLocked(c *Call, now time.Duration) error {
 		return nil // The old master grants nothing.
 	}
 
-	headroom := connpolicy.Headroom(p.config.FailoverDelay, !c.OnTime, s.Promoted() && p.promotionPause(s) > 0)
+	headroom := connpolicy.Headroom(!c.OnTime, s.Promoted() && p.promotionPause(s) > 0)
 	reachedAt := m.since
 	if s.Witnesses() != dial.NoWitnesses {
 		reachedAt = now // They may have named this server long after the pool has connected.

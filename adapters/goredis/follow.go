@@ -23,7 +23,7 @@ const overdue = time.Second
 // of a new master from its Sentinels at once, while the old master may go on accepting writes.
 //
 // The questions must cost the client no connection. go-redis closes one after a timeout, so they wait
-// for longer than the program's commands, unless they would block the only one. And only a failover
+// for 15 s whatever the program's own timeout is, unless they would block the only one. And only a failover
 // client is made to dial: any other has no server until it does so itself.
 //
 // The Locker asks up to twice a second while it uses locks. A question can keep running after the

@@ -39,7 +39,7 @@ func (g Guard) Returned(silence time.Duration) *Call {
 	return newCall(returned, []string{g.marker(), replicasKey(g.KeyPrefix)}, int64(silence/time.Second))
 }
 
-// A Role is the reply to [Guard.Parting].
+// A Role is the reply to [Guard.Role].
 type Role int64
 
 // The roles. Any other value means that the server has not shown its role.
@@ -48,17 +48,17 @@ const (
 	Replica Role = -1
 )
 
-// Parting asks the server with a run id for its [Role]. With pause, it also begins a pause if that is a master.
-func (g Guard) Parting(runID string, pause bool) *Call {
+// Role asks the server with a run id for its [Role]. With pause, it also begins a pause if that is a master.
+func (g Guard) Role(runID string, pause bool) *Call {
 	deletes := "0"
 	if pause {
 		deletes = "1"
 	}
-	return newCall(parting, []string{g.marker()}, runID, deletes)
+	return newCall(role, []string{g.marker()}, runID, deletes)
 }
 
-// ParseRole reads the reply to [Guard.Parting].
+// ParseRole reads the reply to [Guard.Role].
 func ParseRole(reply any) Role {
-	role, _ := reply.(int64)
-	return Role(role)
+	number, _ := reply.(int64)
+	return Role(number)
 }

@@ -23,6 +23,7 @@ func TestCheckAdvisesNoGuardThatTheDefaultMakesNeedless(t *testing.T) {
 		{1, withReplica, "TTL=30s OUTAGE_TOLERANCE=15s", "TTL=90s OUTAGE_TOLERANCE=20s"},
 		{1, withReplica, "TTL=30s OUTAGE_TOLERANCE=15s FAILOVER_DELAY=2s", ""},
 		{1, shows("master_replid2", "f1"), "", ""}, // It has no replica.
+		{1, withReplica, "FAILOVER_DELAY=2s", "FAILOVER_DELAY=2s TTL=30s OUTAGE_TOLERANCE=15s"},
 		{1, withReplica, "TTL=10s", ""},
 		{1, watched(time.Second), "OUTAGE_TOLERANCE=1s", "OUTAGE_TOLERANCE=10s"},
 		{1, defaultSentinels, "", "TTL=90s OUTAGE_TOLERANCE=40s"},

@@ -66,7 +66,7 @@ func (p *Policy) startComparison(a *Action, cause causes, t takeover, holdUntil 
 	if p.dials++; newEvidence {
 		c.first = p.dials
 	}
-	c.phase, c.slowAt = dialling, v.Now+p.Attempt()
+	c.phase, c.slowAt = dialling, v.Now+p.Attempt(v.Now)
 	c.latest = Dialling{p.dials, v.Now, c.slowAt}
 	a.Do, a.Dial = a.Do|Dial, c.latest
 }

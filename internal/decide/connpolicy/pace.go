@@ -15,7 +15,11 @@ const (
 
 // Attempt notes that an attempt to connect begins. It returns for how long no other begins beside
 // it, unless there is news. That time grows by an eighth on average, until [Policy.Reacted].
-func (p *Policy) Attempt() time.Duration {
+func (p *Policy) Attempt(now time.Duration) time.Duration {
+	if p.IsUrgent(now) {
+		return ConnectTimeouts * p.Timeout
+	}
+
 	d := max(ConnectTimeouts*p.Timeout, p.dialTook.ample(), p.patience)
 	p.patience = min(d+p.Random(d/4+1), maxPatience)
 	return d
@@ -23,3 +27,19 @@ func (p *Policy) Attempt() time.Duration {
 
 // Reacted notes that an attempt to connect has succeeded, or has been refused.
 func (p *Policy) Reacted() { p.patience = 0 }
+
+// Renewing notes that a renewal begins, whose lock is lost unless it succeeds by some time.
+func (p *Policy) Renewing(now, by time.Duration) {
+	if p.renewBy <= now || by < p.renewBy {
+		p.renewBy = by
+	}
+}
+
+// Renewed notes that the server has replied to a renewal.
+func (p *Policy) Renewed() { p.renewBy = 0 }
+
+// IsUrgent reports whether patience could cost a held lock. That ends with the lock, so it keeps no
+// server overloaded for long.
+func (p *Policy) IsUrgent(now time.Duration) bool {
+	return now < p.renewBy && p.renewBy-now <= 2*maxPatience
+}

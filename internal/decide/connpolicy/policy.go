@@ -39,6 +39,7 @@ type Policy struct {
 
 	askTook, dialTook recentTime    // of questions and dials that have succeeded
 	patience          time.Duration // with the next attempt to connect, if the server has not reacted to the last
+	renewBy           time.Duration // when the first lock ends whose renewal has had no reply; 0 if there is none
 }
 
 // A recentTime is about the longest that something has taken recently.

@@ -66,7 +66,7 @@ func (p *Policy) look(a *Action, v View) {
 	case s.state == condemned, v.Late && silent >= p.Timeout+MaxSilence:
 		a.Do, s.lookAt = a.Do|Drop, 0
 	case v.Now >= s.testAt && p.worthTesting(v):
-		if s.testAt = v.Now + p.Attempt(); s.state != testing {
+		if s.testAt = v.Now + p.Attempt(v.Now); s.state != testing {
 			s.state, s.tested = testing, v.Now
 		}
 		a.Do, a.Dial = a.Do|Test, Dialling{Began: v.Now, SlowAt: s.testAt}

@@ -29,14 +29,14 @@ type Promise struct {
 // is to go on there. Its key on the old master then outlasts the clients of that server.
 //
 // Keys that linger need none, except after a promotion. Their lingering is then the margin for a second one.
-func Headroom(delay time.Duration, lingers, promoted bool) time.Duration {
+func Headroom(lingers, promoted bool) time.Duration {
 	switch {
 	case promoted:
 		return overlap(PromotionDelay)
 	case lingers:
 		return 0
 	}
-	return overlap(delay)
+	return overlap(DefaultDelay)
 }
 
 // Absence returns for how long an address must stay away from a master before another can have granted a

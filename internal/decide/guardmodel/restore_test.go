@@ -27,18 +27,18 @@ func (m model) covered() time.Duration {
 }
 
 // restores calls next with each state that can follow if the holder's refill passes the pause of a master.
-func (m model) restores(from *state, master int, next func(step string, s state)) {
+func (m fleet) restores(from *state, master int, next func(step string, s state)) {
 	open := *from
 	if !open.pauses[master] || open.taken(master) || !m.usable(&open, master) {
 		return
 	}
 
-	if s := open; m.has(endedPromises) || s.within(m.restorable(), holderPromise) {
+	if s := open; m.has(endedPromises) || s.within(m.restorable(), holderPromise) && m.goesOn(&s, master) {
 		if late := s; m.has(lateRefills) && late.refilling == 0 {
 			late.refilling = master
 			next("the holder sends master %d a refill that may pass its pause", late)
 		}
-		s.stamp(keySet(master), holderPromise)
+		m.promise(&s, master)
 		next("the holder restores its key on master %d", s)
 	}
 

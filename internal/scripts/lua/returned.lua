@@ -7,7 +7,7 @@
 --
 -- A master cannot tell whether a missing replica has died or has been promoted. So it pauses only after such a
 -- silence, and once for each loss. A full resynchronisation counts as a loss, because the replica may have been
--- the master in between.
+-- the master in between. Without any replica, it was only a backup.
 
 local info, now, present = redis.call('INFO', 'replication'), redis.call('TIME')[1], 0
 local id = string.find(info, 'role:master', 1, true) and string.match(info, 'master_replid:(%w+)')
@@ -20,7 +20,7 @@ local syncs = string.match(tostring(redis.pcall('INFO', 'stats')), 'sync_full:(%
 local of, had, synced, called = string.match(redis.call('GET', KEYS[2]) or '', '^(%w+) (%d+) (%d+) (%d+)$')
 if of ~= id then
   had = 0
-elseif now - called >= tonumber(ARGV[1]) and (present < tonumber(had) or syncs ~= synced) then
+elseif now - called >= tonumber(ARGV[1]) and (present < tonumber(had) or (present > 0 and syncs ~= synced)) then
   redis.call('DEL', KEYS[1])
   had = 0
 end

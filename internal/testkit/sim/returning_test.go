@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
+	"github.com/redquorum/go-redlock/redlock"
 )
 
 func TestAnOldMasterPausesWhenTheAddressLeadsBack(t *testing.T) {
@@ -93,6 +94,7 @@ func TestAnAddressThatTakesTurnsGrantsNothing(t *testing.T) {
 	}
 }
 
+// Each old master is still running as one when the client leaves it, as after a failover by Sentinels.
 func TestAFailoverAndBackIsNoTakingOfTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newService(t)
@@ -101,10 +103,49 @@ func TestAFailoverAndBackIsNoTakingOfTurns(t *testing.T) {
 
 		for range 3 {
 			v.pair.Promote(nil)
-			v.pair.Other().Store((*sim.Store).Demote)
 			w.lead(v.pair.Master())
 			time.Sleep(2 * time.Second)
 			require.Equal(t, promotedPause, v.pauseOf(l))
 		}
+	})
+}
+
+// The slow client keeps the old master busy for so long that it sees no silence.
+func TestAHolderThatReturnsPausesTheOldMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ttl := redlock.WithTTL(27 * time.Second)
+		v := newService(t)
+		holder, holders := v.client(v.old, ttl)
+		slow, _ := v.client(v.old, ttl)
+		k := v.hold(holder, redlock.WithAutoRenew(false))
+
+		v.pair.Promote(nil)
+		holders.lead(v.next)
+		time.Sleep(1100 * time.Millisecond)
+		require.NoError(t, k.Renew(t.Context()))
+		v.contend(slow, k, 19*time.Second)
+		require.NoError(t, k.Renew(t.Context()))
+		time.Sleep(7 * time.Second) // The old master's copy of the key expires.
+
+		holders.lead(v.old)
+		v.next.Stop()
+		time.Sleep(time.Second)
+		require.True(t, v.contend(slow, k, time.Minute))
+	})
+}
+
+func TestABackupPausesNoServerWithoutReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newService(t)
+		v.old.Store((*sim.Store).LoseReplica)
+		l, _ := v.client(v.old)
+		require.Zero(t, v.pauseOf(l))
+
+		v.old.Store(func(s *sim.Store) {
+			s.SyncReplica()
+			s.LoseReplica()
+		})
+		time.Sleep(time.Minute)
+		require.Zero(t, v.pauseOf(l))
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/outage"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -82,6 +83,37 @@ func TestAFleetRecoversFromAStall(t *testing.T) {
 
 			stop()
 			fleet.Wait()
+		})
+	}
+}
+
+// The process also takes other locks, so it has been dialling for some time when the renewal is due.
+func TestPatienceWithDialsCostsNoHeldLock(t *testing.T) {
+	for age := time.Duration(0); age < redlock.DefaultTTL/3; age += 100 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			v := newService(t)
+			dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+				ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+				defer cancel()
+				return v.old.Dial(ctx, 0)
+			}
+			l, err := redlock.New([]string{"redis.test:6379"}, silent, redlock.WithDialer(dial))
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = l.Close() })
+
+			k := v.hold(l)
+			go func() {
+				for doze(t.Context(), 200*time.Millisecond) {
+					_ = l.Do(t.Context(), "other", func(context.Context, *redlock.Lock) error { return nil })
+				}
+			}()
+			time.Sleep(redlock.DefaultTTL + age)
+
+			v.old.SetApart(0, true)
+			time.Sleep(outage.Survived(redlock.DefaultTTL))
+			v.old.SetApart(0, false)
+			time.Sleep(redlock.DefaultTTL)
+			assert.NoError(t, k.Err(), age)
 		})
 	}
 }

@@ -183,14 +183,15 @@ func TestOnlyOnASingleNodeDoesAnUnrenewedLockEndOnTime(t *testing.T) {
 	for _, test := range []struct {
 		nodes     int
 		autoRenew bool
+		delay     time.Duration
 		want      time.Duration
-	}{{1, false, ttl}, {1, true, ttl + linger}, {3, false, ttl + linger}} {
+	}{{1, false, 0, ttl}, {1, true, 0, ttl + linger}, {3, false, 0, ttl + linger}, {1, false, 6 * time.Second, ttl + linger + 5*time.Second}} {
 		for _, shared := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := sim.NewCluster(test.nodes, 1)
 				cluster.SetSteady()
 				cluster.Prepare()
-				l, err := newLocker(cluster.Addrs(), redlock.WithFailoverGuard(ttl), redlock.WithDialer(cluster.Dialer(0)))
+				l, err := newLocker(cluster.Addrs(), redlock.WithFailoverGuard(ttl), redlock.WithFailoverDelay(test.delay), redlock.WithDialer(cluster.Dialer(0)))
 				require.NoError(t, err)
 				defer time.Sleep(time.Second)
 				defer func() { _ = l.Close() }()

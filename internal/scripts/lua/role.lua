@@ -1,4 +1,4 @@
--- parting: asks for the role of a server from which the address has led away.
+-- role: asks for the role of a server from which the address has led away, or to which it has led back.
 --
 -- KEYS  1 the marker
 -- ARGV  1 the server's run id, 2 '1' if a master is to pause, or else '0'
