@@ -73,7 +73,7 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 		printed, err := r.shell("redlock check --prepare") // The end of the backlog changes the replication id, which needs a pause.
 		require.NoError(c, err, printed)
 		assert.Regexp(c, `0 errors, 0 warnings, 0 infos(?s:.*)loss of a server +no\n(  one holder at a time .* yes\n){4}assumes `, printed)
-	}, time.Minute+eventually, time.Second)
+	}, r.ttl()+time.Minute, time.Second)
 
 	quick := readRecipe(t, manual.QuickRecipe)
 	quick.dir, quick.local = r.dir, r.local

@@ -32,6 +32,7 @@ func (times lockTimes) pause() time.Duration {
 func (times lockTimes) newLocker(t *testing.T, addr string) *redlock.Locker {
 	t.Helper()
 	opts := []redlock.Option{redlock.WithKeyPrefix("lock:"), redlock.WithNodeTimeout(2 * time.Second), redlock.WithOutageTolerance(15 * time.Second)}
+	opts = append(opts, redlock.WithFailoverDelay(2*time.Second))
 	if times.guard > 0 {
 		opts = append(opts, redlock.WithFailoverGuard(times.guard))
 	}
@@ -43,7 +44,7 @@ func (times lockTimes) newLocker(t *testing.T, addr string) *redlock.Locker {
 
 func TestShortAndLongWorkShareAKeyPrefixThroughAFailoverThatLosesTheirLocks(t *testing.T) {
 	t.Parallel()
-	r := readRecipe(t, manual.OneRedisRecipe)
+	r := quickRecipe(t)
 	r.local = strings.NewReplacer()
 	short, long := lockTimes{ttl: redlock.DefaultTTL}, lockTimes{ttl: r.ttl()}
 	left, err := r.shell(manual.ShortRecipe.Blocks(t)["sh"][0] + "env")

@@ -37,7 +37,7 @@ func (p *Pool) noteServerLocked(l *link) {
 
 	m, tenure := &p.succession, s.Tenure()
 	if tenure != m.tenure {
-		isBack := p.turns.leave(m.tenure, tenure)
+		isBack := !s.Replica() && p.turns.reach(tenure)
 		m.tenure, m.since = tenure, p.config.Clock.Elapsed()
 
 		// This master has missed what the other has granted and renewed. It cannot tell that by itself

@@ -24,18 +24,26 @@ var errTakesTurns = refusal.Transient(errors.New("the address leads to several r
 
 // turns is what the pool knows of an address that leads back. Pool.mu guards it.
 type turns struct {
-	left []connpolicy.Tenure // The address has led away from these masters. The latest is the last.
+	master connpolicy.Tenure   // The address has led to this master last. A replica is none, since it grants nothing.
+	left   []connpolicy.Tenure // It has led away from these masters. The latest is the last.
 
 	suspectUntil time.Duration // Another return from a running master before this time shows turns.
 	refuseUntil  time.Duration // The pool asks for no new lock before this time.
 }
 
-// leave notes that the pool has left a master, and reports whether it has left the next one before.
-func (t *turns) leave(from, to connpolicy.Tenure) (isBack bool) {
+// reach notes that the address leads to a master.
+func (t *turns) reach(next connpolicy.Tenure) (isBack bool) {
 	const remembered = 32
-	isBack = slices.Contains(t.left, to)
-	t.left = append(t.left[max(len(t.left)-remembered+1, 0):], from)
+	isBack = t.isBack(next)
+	if next != t.master {
+		t.left, t.master = append(t.left[max(len(t.left)-remembered+1, 0):], t.master), next
+	}
 	return isBack
+}
+
+// isBack reports whether the pool has used another master since it has left this one.
+func (t *turns) isBack(next connpolicy.Tenure) bool {
+	return next != t.master && slices.Contains(t.left, next)
 }
 
 // noticesTurns reports whether the pool keeps connecting to an address that may lead anywhere, and can tell its servers apart.
@@ -67,7 +75,7 @@ func (p *Pool) partLocked(ctx context.Context, l, next *link) {
 
 	ctx, replied := context.WithCancel(ctx)
 	defer replied()
-	isBack := slices.Contains(p.turns.left, next.Server.Tenure())
+	isBack := p.turns.isBack(next.Server.Tenure())
 	p.askRoleLocked(l, isBack, func(role scripts.Role) {
 		defer replied()
 		p.mu.Lock()

@@ -16,7 +16,7 @@ const (
 // Attempt notes that an attempt to connect begins. It returns for how long no other begins beside
 // it, unless there is news. That time grows by an eighth on average, until [Policy.Reacted].
 func (p *Policy) Attempt(now time.Duration) time.Duration {
-	if p.IsUrgent(now) {
+	if p.isUrgent(now) {
 		return ConnectTimeouts * p.Timeout
 	}
 
@@ -38,8 +38,18 @@ func (p *Policy) Renewing(now, by time.Duration) {
 // Renewed notes that the server has replied to a renewal.
 func (p *Policy) Renewed() { p.renewBy = 0 }
 
-// IsUrgent reports whether patience could cost a held lock. That ends with the lock, so it keeps no
+// TimedOut returns when an attempt ends that the program's own dialer has given up. The server still has that
+// handshake to do, so this is when it would have counted as slow. Even an urgent pool dials no more often than
+// a healthy one.
+func (p *Policy) TimedOut(d Dialling, now time.Duration) time.Duration {
+	if p.isUrgent(now) {
+		return min(d.SlowAt, d.Began+ProofLasts)
+	}
+	return d.SlowAt
+}
+
+// isUrgent reports whether patience could cost a held lock. That ends with the lock, so it keeps no
 // server overloaded for long.
-func (p *Policy) IsUrgent(now time.Duration) bool {
+func (p *Policy) isUrgent(now time.Duration) bool {
 	return now < p.renewBy && p.renewBy-now <= 2*maxPatience
 }

@@ -106,14 +106,16 @@ func playSlowName(seed uint64, setup nameSetup) *record {
 	cluster := sim.NewCluster(1, seed)
 	pair := cluster.NewPair(0)
 	pair.Show()
+	flaps := r.IntN(8) == 0
 	for client := range clients {
 		partitioned, period := r.IntN(2) == 0, between(r, 300*time.Millisecond, lag/3)
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-			// Client 0 gets the new address first, client 1 last, and client 2 asks their caches in turn.
+			// Client 0 gets the new address first, client 1 last, and client 2 in between, or it asks their
+			// caches in turn. That pauses both masters, and so would hide most faults if it always happened.
 			switch {
 			case client == 0 && partitioned && time.Now().After(cut) && time.Now().Before(moves):
 				return nil, errors.New("no route to host")
-			case client == 2:
+			case client == 2 && flaps:
 				return pair.Dial(ctx, int(time.Since(h.origin)/period%2))
 			}
 			return pair.Dial(ctx, client)
@@ -140,7 +142,7 @@ func playSlowName(seed uint64, setup nameSetup) *record {
 		})
 	}
 	time.Sleep(time.Until(cut))
-	pair.Promote([]time.Time{moves, moves.Add(lag)})
+	pair.Promote([]time.Time{moves, moves.Add(lag), moves.Add(between(r, 1, lag))})
 	h.log("node", "promoted; the name moves in %v", time.Until(moves))
 	callers.Wait()
 	for _, l := range h.lockers {

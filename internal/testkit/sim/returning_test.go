@@ -149,3 +149,22 @@ func TestABackupPausesNoServerWithoutReplicas(t *testing.T) {
 		require.Zero(t, v.pauseOf(l))
 	})
 }
+
+// A proxy that has just started may give connections to the replica until its first health check.
+func TestAGlimpseOfTheReplicaPausesNoMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newService(t)
+		v.next.Store((*sim.Store).Demote)
+		l, w := v.client(v.old)
+		k := v.hold(l)
+
+		for _, server := range []*sim.Node{v.next, v.old} {
+			from := w.node()
+			w.lead(server)
+			from.Cut()
+			time.Sleep(time.Second)
+		}
+		require.Zero(t, v.pauseOf(l))
+		require.NoError(t, k.Err())
+	})
+}
