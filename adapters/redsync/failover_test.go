@@ -25,7 +25,7 @@ func TestTheFailoverGuardKeepsAForgottenMutexFromASecondHolder(t *testing.T) {
 		require.NoError(t, c.Node(0).FailOver())
 		rs := connect()
 		require.ErrorAs(t, rs.NewMutex(job).Lock(), new(*pool.PausedError), "the default tries end before the pause")
-		second := locked(t, rs, redsync.WithTries(150))
+		second := locked(t, rs, redsync.WithTries(8*36)) // A promoted server pauses 20 s longer.
 		assert.Negative(t, time.Until(first.Until()))
 		assert.Greater(t, time.Until(second.Until()), 6*time.Second, "the pause uses up no validity")
 		require.ErrorIs(t, rs.NewMutex("long", redsync.WithExpiry(time.Minute)).Lock(), redlock.ErrConfig)

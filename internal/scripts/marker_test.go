@@ -155,3 +155,13 @@ func FuzzParseGuard(f *testing.F) {
 		require.Equal(t, []byte(state.ID), reply.([]any)[1])
 	})
 }
+
+func FuzzParseRole(f *testing.F) {
+	anyreply.Seed(f)
+	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
+		reply := anyreply.Of(data, 2)
+		if role := scripts.ParseRole(reply); role != 0 {
+			require.Equal(t, int64(role), reply)
+		}
+	})
+}
