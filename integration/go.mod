@@ -5,7 +5,7 @@ go 1.27
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bsm/redislock v0.10.0
-	github.com/chromedp/chromedp v0.25.2
+	github.com/chromedp/chromedp v0.25.3
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/gomodule/redigo v1.9.3
 	github.com/moby/moby/api v1.57.1
