@@ -66,18 +66,18 @@ func TestTheRecipeForOneRedisWorks(t *testing.T) {
 	r.local = strings.NewReplacer("redis.example.com:6379", server.Addr())
 
 	r.follow(verdict{NodeLoss: "unknown", Restart: "yes", Failover: "unknown", Flush: "yes", FullMemory: "yes"})
+	quick := readRecipe(t, manual.QuickRecipe)
+	quick.dir, quick.local = r.dir, r.local
+	quick.requireAdvice("unset REDLOCK_{TTL,OUTAGE_TOLERANCE}")
+
 	require.NoError(t, replica.Kill()) // "Verifying a setup" also holds without replicas.
 	_, err = server.Do("CONFIG", "SET", "repl-backlog-ttl", 1)
 	require.NoError(t, err) // Otherwise check would expect the replica back for an hour.
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
-		printed, err := r.shell("redlock check --prepare") // The end of the backlog changes the replication id, which needs a pause.
+		printed, err := r.shell("unset REDLOCK_TTL; redlock check --prepare") // The end of the backlog changes the replication id, which needs a pause.
 		require.NoError(c, err, printed)
 		assert.Regexp(c, `0 errors, 0 warnings, 0 infos(?s:.*)loss of a server +no\n(  one holder at a time .* yes\n){4}assumes `, printed)
-	}, r.ttl()+time.Minute, time.Second)
-
-	quick := readRecipe(t, manual.QuickRecipe)
-	quick.dir, quick.local = r.dir, r.local
-	quick.requireAdvice(strings.TrimSpace(r.local.Replace(r.blocks["sh"][0])))
+	}, time.Minute+eventually, time.Second)
 }
 
 func TestTheRecipeForSentinelsWorks(t *testing.T) {

@@ -79,10 +79,10 @@ func TestAnAddressThatTakesTurnsGrantsNothing(t *testing.T) {
 							var errs []error
 							for range 240 {
 								_, err := l.TryAcquire(t.Context(), siteLock)
-								assert.Error(t, err)
 								errs = append(errs, err)
 								time.Sleep(250 * time.Millisecond)
 							}
+							assert.NotContains(t, errs, nil, "a lock was granted")
 							assert.Contains(t, fmt.Sprint(errs), "several running masters in turn")
 						})
 						time.Sleep(20 * time.Millisecond)
