@@ -8,7 +8,7 @@
 // docs/benchmarks.md sums it up.
 //
 // Each cell says how many clients held one lock at the same time. An overlap lasts from the second
-// grant until the first holder knows of its loss, or until the round ends, about 15 s after the
+// grant until the first holder knows of its loss, or until the round ends, 15 to 30 s after the
 // accident. "Two" shows that it can happen, but "one" does not show that it cannot. A pause is the
 // time in which a new client got no free lock, without the time that Sentinels take to promote the
 // replica.
