@@ -186,15 +186,15 @@ func (p *Policy) compared(a *Action, e Event, v View) {
 	old := *c
 	if p.endComparison(v); !newest && old.causes&lackOfProof != 0 { // Newer calls wait for the newer dials.
 		*c = comparison{phase: dialling, first: e.Dial.Number + 1, latest: old.latest, slowAt: old.slowAt, causes: lackOfProof}
-	} else if p.breaksStep(e, v) {
+	} else if old.causes&lackOfProof != 0 && p.breaksStep(e, v) {
 		p.startComparison(a, schedule, ifDifferent, 0, v)
 	}
 }
 
-// breaksStep reports whether a second dial is to follow a comparison at once. Behind an address that takes turns,
+// breaksStep reports whether a second dial is to follow a proof at once. Behind an address that takes turns,
 // a few clients that dial in step can each reach one server for ever. A slow server gets no such dial.
 func (p *Policy) breaksStep(e Event, v View) bool {
-	const oneIn = 4
+	const oneIn = 2
 	isQuick := v.Now-e.Dial.Began < p.Timeout/4
 	return v.Wary && e.Finding == SameServer && isQuick && p.Random(oneIn) == oneIn-1
 }
