@@ -23,9 +23,13 @@ func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
 		r.KnowsStart, r.StartedAt = true, p.newcomer.startedAt
 	}
 
+	if l := p.link; l != nil && p.guarded() && !l.Server.Exempt() {
+		r.Guarded, r.LostAfter = true, p.losses.after(l.latest.Load())
+	}
+
 	if last := p.pause.refused; last != nil {
 		r.Pause = max(last.began+p.guard(covered).Pause-now, 0)
-		r.Refusal, r.Refuses = &PausedError{r.Pause}, true
+		r.Refusal, r.Refuses = p.pause.withRepeats(&PausedError{r.Pause}), true
 		if last.evicted {
 			r.Refusal = evictedError(r.Pause)
 		}

@@ -33,7 +33,7 @@ type succession struct {
 // noteServerLocked takes in what the newest connection to the server of l has shown.
 func (p *Pool) noteServerLocked(l *link) {
 	s := l.latest.Load()
-	p.noteEvictionLocked(s.Eviction())
+	p.warnOfEvictionLocked(s.Eviction())
 
 	m, tenure := &p.succession, s.Tenure()
 	if tenure != m.tenure {

@@ -45,7 +45,7 @@ var (
 )
 
 func withRefill(on bool) redlock.LockOption {
-	return config.LockFunc(func(c *config.Lock) { c.Compat.NoRefill = !on })
+	return config.LockFunc(func(c *config.Lock) { c.Compat.Sparing = !on })
 }
 
 // withDrawToken makes a lock get its tokens from draw, as the adapter for redsync does.

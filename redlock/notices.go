@@ -62,8 +62,14 @@ func (l *Locker) announcePause(m *miss) {
 		}
 	}
 
+	failed := m.quorumError()
+	remedy := failed.remedy()
+	if !failed.mayNeverEnd() {
+		remedy = refusal.PauseRemedy(m.wayOut)
+	}
+
 	log := cmp.Or(l.config.Alarms, l.log)
-	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", cmp.Or(m.quorumError().remedy(), refusal.PauseRemedy("")))
+	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", cmp.Or(remedy, "remove the cause"))
 }
 
 // defaultLogLimit is how long Close waits for the default logger, which blocks if nobody reads standard error.

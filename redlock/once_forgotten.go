@@ -1,15 +1,20 @@
 package redlock
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/pool"
 )
 
 // This file gathers the facts for the rule "forgotten" of package job.
 
 // noteRestarts tells the rules which nodes are too young to remember every run that counts, and returns them.
+// A loss of keys counts as a restart if it is known to have come since then.
 func (c *jobCall) noteRestarts() (young lease.Set) {
 	if c.config.RisksRepeat() {
 		return 0
@@ -17,12 +22,56 @@ func (c *jobCall) noteRestarts() (young lease.Set) {
 
 	for i, n := range c.locker.nodes {
 		server := poolhooks.ReadinessOf(n.Server(c.keys[0]), 0)
-		if server.KnowsStart && server.StartedAt > c.rules.EarliestRun() {
+		if c.hasStarted(server) || (server.LostAfter != 0 && server.LostAfter > c.rules.EarliestRun()) {
 			young |= 1 << i
 		}
 	}
-	c.rules.Restarted(c.locker.set.Lists, young, c.remnants())
+	c.rules.Restarted(c.locker.set.Lists, young|c.inherited, c.remnants())
 	return young
+}
+
+func (c *jobCall) hasStarted(server poolhooks.Readiness) bool {
+	return server.KnowsStart && server.StartedAt > c.rules.EarliestRun()
+}
+
+// noteBeforeRun tells the rules what matters only to a call that has won.
+func (c *jobCall) noteBeforeRun(ctx context.Context) {
+	l := c.locker
+	for node := range l.restoration.guarded.All {
+		// Without a guard, tests on miniredis move the server's clock past the window, and expect another run.
+		isGuarded := poolhooks.ReadinessOf(l.nodes[node].Server(c.keys[0]), 0).Guarded
+		if isGuarded && c.config.Scheduled && l.runs.covers(c.names[0], c.askedAt) {
+			c.rules.MetRun()
+		}
+
+		if !c.config.RisksRepeat() && c.mayHaveInherited(ctx, node) {
+			c.inherited |= 1 << node
+			c.noteRestarts()
+		}
+	}
+}
+
+// mayHaveInherited reports whether a node is a cluster in which the job's slot may have come from a young master. A
+// slot that arrives begins a pause, but nothing says where it came from. So any young master counts then.
+func (c *jobCall) mayHaveInherited(ctx context.Context, node int) bool {
+	l := c.locker
+	masters := l.nodes[node].Servers()
+	if len(masters) < 2 {
+		return false
+	}
+
+	// A pause that is as long as the window is still on if it has begun within the window.
+	results := l.ask([]question{l.pauseQuestion(node, c.keys[0], l.now()-c.rules.EarliestRun())})(ctx)
+	if hasPaused, err := readPause(results[0]); err == nil && !hasPaused {
+		return false
+	}
+
+	pings := make([]question, len(masters))
+	for i, master := range masters {
+		pings[i] = question{master, pool.Call{Script: scripts.Command("PING")}} // The connection shows its uptime.
+	}
+	l.ask(pings)(ctx)
+	return slices.ContainsFunc(masters, func(master *pool.Pool) bool { return c.hasStarted(poolhooks.ReadinessOf(master, 0)) })
 }
 
 // remnants returns the nodes that have refused a winning attempt for what may be left of a run.
@@ -48,7 +97,8 @@ func (c *jobCall) forgottenRun() string {
 		servers = "the server has"
 	}
 
-	why := fmt.Sprintf("%s started within one window (%v) of this call, and may have forgotten a run of the job; "+
+	why := fmt.Sprintf("%s started or lost keys within one window (%v) of this call, and may have forgotten a run of the job; "+
+		"call again when that window has passed, or shorten it to how far apart the instances start; "+
 		"to risk a repeat, use WithLongWindow (--long-window)", servers, c.rules.Window)
 	if wayOut := l.config.WayOut(l.config); wayOut != "" {
 		why += "; for tests, " + wayOut

@@ -30,6 +30,14 @@ func notice(t *testing.T, c *redlocktest.Cluster) {
 	harness.Warm(t, plainLocker(t, c, c.Addrs()))
 }
 
+// runAndExit runs the job in a process that does not stay to restore its keys.
+func (j *cronJob) runAndExit(t *testing.T, c *redlocktest.Cluster) {
+	t.Helper()
+	l := plainLocker(t, c, c.Addrs())
+	j.requireRuns(t, l, true)
+	require.NoError(t, l.Close())
+}
+
 func requireForgotten(t *testing.T, ran bool, err error) {
 	t.Helper()
 	require.False(t, ran)
@@ -45,8 +53,8 @@ func TestARunThatARestartHasForgottenIsNotRepeated(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, j := newCluster(t, nodes), new(cronJob)
 				first := plainLocker(t, c, c.Addrs())
-				j.requireRuns(t, first, true)
-				synctest.Wait()
+				j.runAndExit(t, c)
+				harness.Warm(t, first)
 				forgetOn(t, c, restarts)
 				time.Sleep(after)
 
@@ -85,10 +93,11 @@ func TestARollingRestartRepeatsNoRun(t *testing.T) {
 		c, j := newCluster(t, 3), new(cronJob)
 		forgetOn(t, c, 1)
 		time.Sleep(10 * time.Second)
-		j.requireRuns(t, plainLocker(t, c, c.Addrs()), true)
+		j.runAndExit(t, c)
 
 		time.Sleep(window / 2)
 		require.NoError(t, c.Node(1).RestartEmpty())
+		notice(t, c)
 		time.Sleep(window/2 - time.Second)
 		ran, err := j.once(t, plainLocker(t, c, c.Addrs()))
 		requireForgotten(t, ran, err)

@@ -120,7 +120,7 @@ func TestValuesAtTheLimitsAreAccepted(t *testing.T) {
 		{redlock.WithMaxHold(10 * time.Millisecond)},
 		{redlock.WithMaxHold(clock.Longest), redlock.WithMinHold(clock.Longest)},
 		{redlock.WithMaxHold(time.Second), redlock.WithMinValidity(time.Second - 1)},
-		{redlock.WithAutoRenew(false), withRefill(false), redlock.WithFencing(false)},
+		{redlock.WithAutoRenew(true), withRefill(false), redlock.WithFencing(false)},
 	} {
 		bad := make([]redlock.Option, len(opts))
 		for i, o := range opts {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	jobrules "github.com/redquorum/go-redlock/internal/decide/job"
+	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
@@ -112,10 +113,10 @@ func TestConcurrentTriesRememberEachRivalThatHasNotConceded(t *testing.T) {
 func TestConcurrentSkipsRememberTheRunOfEachJob(t *testing.T) {
 	const window = 10 * time.Second
 	log := logOfRace(t, func(t *testing.T, l *redlock.Locker, c *redlocktest.Cluster) {
-		// These stand for runs that hang. Their TTL does not tell how old they are.
-		runner := newLocker(t, c)
+		// These stand for runs that hang. Only their labels tell how old they are.
+		runner, label := newLocker(t, c), redlock.WithOwner(token.WithDate("runner", time.Now()))
 		for i := range racers {
-			defer released(t, acquired(t, runner, job+strconv.Itoa(i), redlock.WithTTL(time.Hour)))
+			defer released(t, acquired(t, runner, job+strconv.Itoa(i), redlock.WithTTL(time.Hour), label))
 		}
 
 		for range 2 {

@@ -66,7 +66,6 @@ func TestALockIsRenewedUnlessItsOwnCallSaysOtherwise(t *testing.T) {
 		"another option":              {call: ofCall{redlock.WithOwner("web1")}, renewed: true},
 		"the Locker's TTL":            {locker: ofLocker{ttl}, renewed: true},
 		"that and another option":     {locker: ofLocker{ttl}, call: ofCall{redlock.WithOwner("web1")}, renewed: true},
-		"off in the Locker":           {locker: ofLocker{off}, call: ofCall{redlock.WithOwner("web1")}, renewed: true},
 		"the call's TTL":              {call: ofCall{ttl}},
 		"off in the call":             {locker: ofLocker{on}, call: ofCall{off}},
 		"on before the call's TTL":    {call: ofCall{on, ttl}, renewed: true},

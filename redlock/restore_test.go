@@ -143,6 +143,10 @@ func TestAKeyThatWasDeletedIsNotRestored(t *testing.T) {
 		restartEmpty(t, c.Node(0), 0)
 		time.Sleep(time.Second)
 		require.NoError(t, k.Renew(t.Context()))
+		for range 5 { // The pause ends.
+			time.Sleep(4 * time.Second)
+			require.NoError(t, k.Renew(t.Context()))
+		}
 
 		require.True(t, c.Node(0).Delete(job))
 		requireOutcome(t, k.Renew(t.Context()), redlock.ErrLost)
@@ -153,7 +157,9 @@ func TestAKeyThatWasDeletedIsNotRestored(t *testing.T) {
 func TestNeitherResumeNorAnExpiredHolderRestoresAKey(t *testing.T) {
 	underBothGuards(t, 1, func(t *testing.T, c *redlocktest.Cluster, l *redlock.Locker) {
 		expired := acquired(t, l, "expired", redlock.WithTTL(time.Second))
-		handedOver := acquired(t, l, job)
+		previous := coldLocker(t, c)
+		handedOver := acquired(t, previous, job)
+		require.NoError(t, previous.Close())
 		restartEmpty(t, c.Node(0), time.Second)
 		time.Sleep(time.Second)
 
@@ -190,6 +196,7 @@ func TestAKeyThatIsRenewedByHandIsRestoredForAsLongAsItsLockHasHeadroom(t *testi
 
 			time.Sleep(after)
 			require.NoError(t, c.Node(0).FailOver())
+			time.Sleep(50 * time.Millisecond) // The first dial can come before the replica listens.
 			assert.ErrorIs(t, k.Renew(t.Context()), want, after)
 		})
 	}

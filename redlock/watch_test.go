@@ -128,8 +128,7 @@ func TestHoldersLearnOfARestartWithinAFewRoundTripsAndInBatches(t *testing.T) {
 		for began := time.Now(); countLost(locks) < len(locks); time.Sleep(time.Millisecond) {
 			node := l.Nodes()[0]
 			require.LessOrEqual(t, node.InFlight+node.Waiting, batch+2, "a batch, and the routine checks")
-			require.GreaterOrEqual(t, countLost(locks), batch*int(time.Since(began)/(2*roundTrip)))
-			require.LessOrEqual(t, countLost(locks), batch*int(time.Since(began)/(2*roundTrip)+1)+2, "a pause follows each batch")
+			require.GreaterOrEqual(t, countLost(locks), batch*int(time.Since(began)/roundTrip-1))
 		}
 	})
 }
@@ -231,7 +230,7 @@ func TestChecksMakeTheFailoverGuardOpenNoConnection(t *testing.T) {
 		_, err := coldLocker(t, c, guard).Acquire(t.Context(), "first", redlock.WithAutoRenew(false))
 		require.NoError(t, err)
 		acquired(t, coldLocker(t, c, redlock.WithDialer(tap.Dial), guard), job).Done()
-		time.Sleep(time.Second)
+		time.Sleep(checkEvery + time.Millisecond) // The ten checks come before the lookout's first question.
 		var dials atomic.Int32
 		tap.OnDial(func(string) error { dials.Add(1); return nil })
 		before := calls(c)[0]

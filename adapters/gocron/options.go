@@ -29,8 +29,8 @@ func WithLogger(logger *slog.Logger) Option {
 }
 
 // WithLockOptions adds options for the locks, such as [redlock.WithTTL] or [redlock.WithMaxHold].
-// WithMinHold, WithMaxWait, WithMaxAttempts, WithOutageTolerance and WithAutoRenew have no effect,
-// because this package sets them. Nor have WithWaitForGuard and WithLongWindow on an [Elector].
+// WithMinHold, WithMaxWait, WithMaxAttempts, WithOutageTolerance and WithAutoRenew(false) are refused,
+// because this package sets them. An [Elector] needs neither WithWaitForGuard nor WithLongWindow.
 //
 // A crash does not end the minimum hold. The keys of a [Locker] last for what is left of it, or for
 // the TTL plus one wait if that is longer, and the failover guard prolongs that. An Elector
@@ -66,6 +66,10 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		return s, configError("minimum hold of %v: want at least %v", minHold, shortestHold)
 	}
 
+	if option := s.reservedOption(); option != "" {
+		return s, configError("WithLockOptions: this package sets %s itself; leave it out", option)
+	}
+
 	// Several retries must fit into the wait, which can be as short as the default retry delay.
 	s.lockOptions = slices.Concat([]redlock.LockOption{redlock.WithRetryDelay(s.wait()/40, s.wait()/8)}, s.lockOptions, []redlock.LockOption{
 		redlock.WithMinHold(0), redlock.WithMaxWait(s.wait()), redlock.WithMaxAttempts(0), redlock.WithAutoRenew(true),
@@ -79,6 +83,23 @@ func newSettings(locker *redlock.Locker, name string, minHold time.Duration, opt
 		return s, err
 	}
 	return s, nil
+}
+
+// reservedOption names one of the program's options that this package would override, or returns "".
+func (s *settings) reservedOption() string {
+	given, err := config.ForCall(&config.Lock{MaxWait: s.wait(), AutoRenew: true}, s.lockOptions)
+	switch {
+	case err != nil: // Acquire reports it.
+	case given.MinHold != 0:
+		return "WithMinHold"
+	case given.MaxWait != s.wait():
+		return "WithMaxWait"
+	case given.MaxAttempts != 0:
+		return "WithMaxAttempts"
+	case !given.AutoRenew:
+		return "WithAutoRenew"
+	}
+	return ""
 }
 
 // jobOptions returns the options of a lock that fails with ErrTaken only if a quorum shows its holder.

@@ -18,7 +18,6 @@ func Once(window time.Duration) (first, last LockFunc) {
 	}
 
 	last = func(c *Lock) {
-		c.OutageTolerance = 0 // It has no effect, and so no value is wrong.
 		if c.TTL < MinTTL {
 			c.TTL = c.Job().Hold()
 		}
@@ -66,6 +65,9 @@ func (c *Lock) validateWindow(l *Labels) error {
 		return Errorf("%s: less than %v; make it longer than the starts of the replicas differ", l.window(c.Window), min(c.MaxWait, job.ShortestWait))
 	case c.Window > clock.Longest-c.MaxWait:
 		return Errorf("%s: with the wait, that is more than 366 days", l.window(c.Window))
+	case c.Origins.OutageTolerance != FromDefault:
+		return Errorf("%s: a job that runs once retries for as long as its wait; use %s instead",
+			l.Spell("WithOutageTolerance", c.OutageTolerance), l.Spell("WithMaxWait", nil))
 	case c.MinHold != 0:
 		return Errorf("%s: the window already sets how long the lock is kept; leave it out", l.Spell("WithMinHold", c.MinHold))
 	}

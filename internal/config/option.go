@@ -50,6 +50,9 @@ func ForCall[O LockOption](defaults *Lock, opts []O) (*Lock, error) {
 // Exclusive makes a lock refuse to be shared. The error calls it what.
 func Exclusive(what string) LockFunc { return func(c *Lock) { c.Exclusive = what } }
 
+// Permit makes a lock refuse the options that a semaphore cannot obey.
+func Permit() LockFunc { return func(c *Lock) { c.Permit, c.Exclusive = true, "a permit" } }
+
 // CallsAgain is for a caller that repeats a failed call anyway. Its call does not wait at what may be
 // a wrong address, so that the caller learns the cause at once.
 func CallsAgain() LockFunc { return func(c *Lock) { c.CallsAgain = true } }

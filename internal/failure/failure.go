@@ -89,7 +89,7 @@ func Permanent(err error) bool {
 		return false
 	case errors.As(err, &untrusted), errors.As(err, &plain), errors.Is(err, ErrSentinel), errors.Is(err, refusal.ErrNoGuard), errors.Is(err, slots.ErrSameCluster),
 		errors.Is(err, ErrKeyless), errors.Is(err, ErrSeveralNames), errors.Is(err, ErrNoCluster), errors.Is(err, ErrNoTimeouts),
-		errors.Is(err, refusal.ErrSharded):
+		errors.Is(err, refusal.ErrSharded), errors.Is(err, ErrOtherDatabase):
 		return true
 	case errors.Is(err, refusal.ErrNoRestartGuard) && !refusal.IsReply(err): // A reply, such as LOADING, speaks for itself.
 		return true
@@ -120,3 +120,6 @@ func WithHint(err error, hint string) error {
 func HungUp(err error) bool {
 	return errors.Is(err, io.EOF) || sockerr.Reset(err) || errors.Is(err, syscall.EPIPE)
 }
+
+// ErrOtherDatabase is the refusal of a go-redis client whose own connections leave the database that the Locker would use.
+var ErrOtherDatabase = errors.New("the client's OnConnect selects another database")

@@ -86,24 +86,6 @@ func ParseInspect(reply any) (Inspected, error) {
 	return key, nil
 }
 
-// breaking is BREAK in the Lua.
-const breaking = "break"
-
-// Break is a [Release] that spares a key without a TTL.
-func Break(key, token string) *Call { return newCall(release, []string{key}, token, breaking) }
-
-// BreakShare is [Break] for a reader. It needs the list of readers.
-func BreakShare(key, token string) *Call { return newCall(unshare, readerKeys(key), token, breaking) }
-
-// ParseBreak reads the reply to [Break] or [BreakShare]. spared says that the key has no TTL.
-func ParseBreak(reply any) (spared bool, err error) {
-	if reply == int64(-2) {
-		return true, nil
-	}
-	_, err = ParseRelease(reply, 1)
-	return false, err
-}
-
 // InspectSemaphore counts the processes in the queue of a [SemaphoreKey]. It counts none if the
 // server refuses the side key.
 func InspectSemaphore(key string) *Call {

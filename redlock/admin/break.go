@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,8 +9,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/base/errtext"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/node"
-	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -25,12 +22,19 @@ var (
 	ErrForeign = errors.New("redlock: the key is not certainly a lock of this library")
 )
 
-// Break takes a lock from a dead holder. It deletes the holder's token, on all nodes, and notifies
-// waiters. If somebody else has acquired the lock meanwhile, that lock stays.
+// Break takes a lock from its holder, and notifies waiters. If somebody else has acquired the lock meanwhile, that lock stays.
 //
-// If the status shows no holder with a quorum, Break deletes all tokens that it shows. One of them may be that of a new
+// Break first replaces the holder's token by a tombstone, which keeps others out. It then waits until a living holder
+// must have learned of its loss. That takes ten seconds, or less if the lock would have expired by then. If a node
+// fails or forgets the tombstone meanwhile, the wait begins again. When Break returns nil, no holder that can reach
+// the nodes still has a valid lock, and none restores it. If ctx ends first, the tombstone expires by itself.
+//
+// Break cannot stop work that ignores the end of its lock. Nor can it tell a dead holder from one that is cut off from
+// the nodes, which relies on its lock until that expires. That matters only with a TTL above 10 s.
+//
+// If the status shows no holder with a quorum, Break removes all tokens that it shows. One of them may be that of a new
 // holder, whose attempt was under way. So Break first waits for a node timeout, and looks again. If one of them is on
-// another node now, it deletes nothing and returns [redlock.ErrTaken].
+// another node now, it removes nothing and returns [redlock.ErrTaken].
 //
 // Of a shared lock, Break removes the readers in the status, and later ones stay. If a node had lost track of readers,
 // Break also removes all that this node does not list. If there were too many to name, it removes those named and returns
@@ -39,16 +43,10 @@ var (
 // Break deletes no other data. It returns [ErrNoTTL] for a key without a TTL, and [ErrForeign] for a value
 // that is not certainly a token of this library, as [Admin.List] explains. [Admin.BreakForeign] deletes the latter.
 //
-// Use it only if you know that the holder is dead. A living holder notices at its next check (see
-// [redlock.Lock.Context]) or renewal. Until then it works at the same time as the next holder. It may
-// also restore keys during the break, so Break looks again and deletes these. If the holder keeps doing that, Break
-// returns [redlock.ErrTaken]. If a single node restarts or fails over just before or after the break,
-// a living holder takes its key for forgotten, and restores it under a guard.
-//
-// Break waits for every node, up to the node timeout. It returns [redlock.ErrNoQuorum] if so few nodes confirmed that
-// the lock may still be held, or if no node showed a holder and too few could tell. It returns [redlock.ErrConfig]
-// for a status without tokens, or of other nodes. Keys on other nodes end with their TTL.
-// With [redlock.WithPrevious], Break deletes on both lists, and a majority of each must confirm.
+// Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, and then leaves the tombstone to expire. It returns
+// [redlock.ErrTaken] if the holder keeps restoring its keys for a minute, and [redlock.ErrConfig] for a status without
+// tokens, or of other nodes. Keys on nodes that do not reply end with their TTL.
+// With [redlock.WithPrevious], Break acts on both lists, and a majority of each must confirm.
 func (a *Admin) Break(ctx context.Context, s *Status) error { return a.breakLock(ctx, s, false) }
 
 // BreakForeign is [Admin.Break] for the lock of another library, or for that of an earlier version
@@ -131,69 +129,8 @@ func (a *Admin) breakLock(ctx context.Context, s *Status, foreign bool) error {
 		}
 	}
 
-	var failed error
-	for value := range holders {
-		if scripts.IsShared(value) {
-			failed = cmp.Or(failed, a.breakReaders(ctx, key, s))
-		} else {
-			failed = cmp.Or(failed, a.release(ctx, key, value, s.Name))
-		}
+	if len(holders) == 0 {
+		return nil
 	}
-
-	if failed == nil && s.State == StateHeld {
-		failed = a.breakAgain(ctx, key, s)
-	}
-	if errors.Is(failed, ErrNoTTL) { // The key has lost its TTL since the status was made. No node is to blame.
-		return noTTL(s.Name)
-	}
-	return failed
-}
-
-// breakAgain deletes the keys that a living holder has restored. It does that on a node that has
-// lost them if the others still have them, as they do for a moment during a break.
-func (a *Admin) breakAgain(ctx context.Context, key string, broken *Status) error {
-	const rounds = 8
-	for round := 0; ; round++ {
-		now, err := a.inspect(ctx, "break", broken.Name)
-		if err != nil {
-			return nil //nolint:nilerr // A quorum has confirmed the deletion, and nothing says otherwise.
-		}
-
-		left := now[0]
-		left.Readers = slices.DeleteFunc(left.Readers, func(r Reader) bool {
-			return !slices.ContainsFunc(broken.Readers, func(old Reader) bool { return old.token.Reveal() == r.token.Reveal() })
-		})
-		// Other libraries restore nothing, and may give the next holder the same value.
-		writer := !broken.Shared && token.Owner(broken.Token()) != "" && left.holders()[broken.Token()].on != 0
-
-		switch {
-		case !writer && len(left.Readers) == 0:
-			return nil
-		case round == rounds && left.State == StateHeld && (left.Shared || left.Token() == broken.Token()):
-			return errtext.Wrap(redlock.ErrTaken, "the holder is alive, and keeps restoring its keys; cannot break %q", broken.Name)
-		case round == rounds:
-			return nil // They are on a minority, which refuses to delete them.
-		case writer:
-			err = a.release(ctx, key, broken.Token(), broken.Name)
-		default:
-			err = a.breakReaders(ctx, key, &Status{Name: broken.Name, Readers: left.Readers, Nodes: make([]NodeStatus, len(left.Nodes))})
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// release deletes a token on all nodes, and wakes the next waiter.
-func (a *Admin) release(ctx context.Context, key, value, name string) error {
-	return a.ask(ctx, scripts.Break(key, value).CallingNext(time.Millisecond), readBreak, "break", name)
-}
-
-// readBreak returns why a reply does not confirm a deletion, or nil.
-func readBreak(reply any) error {
-	spared, err := scripts.ParseBreak(reply)
-	if spared {
-		return ErrNoTTL
-	}
-	return err
+	return a.newBurial(key, s, holders).run(ctx)
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
+// noticeLasts is for how long the notice of a break outlasts it.
+const noticeLasts = 13 * time.Second
+
 func TestBreakTakesALockAwayAndAnnouncesIt(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 5)

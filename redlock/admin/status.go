@@ -244,7 +244,9 @@ func (a *Admin) isOurs(node int, value string) bool {
 }
 
 // isToken reports whether a value is this library's wherever it is found.
-func isToken(value string) bool { return token.IsOurs(value) || scripts.IsShared(value) }
+func isToken(value string) bool {
+	return token.IsOurs(value) || scripts.IsShared(value) || value == scripts.Tombstone
+}
 
 // forbiddenKey matches the refusal of one key, which is no failure of the node: SCAN also finds the
 // keys of other users.

@@ -177,7 +177,7 @@ func TestALockThatIsHeldForTooLongIsStuckOnce(t *testing.T) {
 		assert.Equal(t, 10*time.Second, notices[0].Held)
 		require.NoError(t, l.Break(t.Context(), notices[0].Status))
 		time.Sleep(20 * time.Second)
-		require.Equal(t, []string{"released job"}, w.said())
+		require.Equal(t, []string{"released job", "acquired job", "released job"}, w.said(), "the tombstone is a holder too")
 	})
 }
 

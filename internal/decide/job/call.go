@@ -77,6 +77,7 @@ const (
 	Unseen                    // a whole run may have passed unseen
 	NoLock                    // the key is no lock of this library
 	Forgotten                 // a restart may have taken the quorum from a run
+	Met                       // the process has met a run in this window, whose keys are gone
 )
 
 // A Call is one caller of a job, from its first attempt to its verdict.
@@ -94,6 +95,7 @@ type Call struct {
 	why      Reason
 
 	forgotten bool // The nodes may have forgotten a run, so this call must not begin one.
+	met       bool // An earlier call has met a run in whose window this one began.
 
 	// Of the last look.
 	lookedAt  time.Duration // when it ended
@@ -155,9 +157,14 @@ func (c *Call) Restarted(lists lease.Lists, young, remnants lease.Set) {
 	}
 }
 
+// MetRun says that the process has met a run in whose window this call began. It must precede [Call.Won].
+func (c *Call) MetRun() { c.met = true }
+
 // Won returns the step after an attempt that has got the lock.
 func (c *Call) Won(now time.Duration) Step {
 	switch {
+	case c.met:
+		return Step{Do: Fail, Why: Met}
 	case c.forgotten:
 		return Step{Do: Fail, Why: Forgotten}
 	case now >= c.watch.until: // fresh

@@ -1,6 +1,7 @@
 package job_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"strings"
@@ -38,7 +39,7 @@ var (
 		"?": {}, "-": {Kind: job.Free}, "readers": {Kind: job.Readers, Token: "marker"}, "forever": {Kind: job.Forever, Token: "data"},
 		"foreign": {Kind: job.Foreign, Token: "data"}, "stale": {Kind: job.Stale, Token: "a"}, "stale-own": {Kind: job.Stale, Token: "own"},
 	}
-	reasons = [...]string{"unanswered", "split", "never-ends", "shared", "own-token", "unconfirmed", "unseen", "no-lock", "forgotten"}
+	reasons = [...]string{"unanswered", "split", "never-ends", "shared", "own-token", "unconfirmed", "unseen", "no-lock", "forgotten", "met"}
 )
 
 func moment(field *time.Duration) func(string) error {
@@ -70,7 +71,7 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	var trace job.Trace
 	f.Func("doubt", "", moment(&trace.Began))
 	f.Func("withdrawn", "", moment(&trace.Withdrawn))
-	met := f.Duration("met", 0, "how much earlier a call began that has met the same run")
+	due := f.Duration("due", 0, "how much earlier the run was due, by its token")
 	maybe := f.String("maybe", "11111", "")
 	left, drift, nodes := f.Duration("left", 0, ""), f.Duration("drift", 0, ""), f.String("nodes", "", "")
 	previous := f.Int("previous", 0, "how many nodes at the end are another list")
@@ -126,10 +127,14 @@ func (s *scenario) play(t *testing.T, words []string) string {
 	case "validity":
 		return s.call.Validity(*drift).String()
 	case "skipped":
-		if earlier, suspect := s.call.Overlap(*left, now-start, *met); suspect {
+		earlier := cmp.Or(*due, s.call.Age(*left, now-start))
+		if s.call.Overlaps(earlier) {
 			return fmt.Sprint("warn ", earlier)
 		}
-		return "quiet"
+		return fmt.Sprint("quiet, and the window lasts ", s.call.WindowLeft(earlier, *left, now-start))
+	case "met":
+		s.call.MetRun()
+		return describe(s.call.Won(now), now)
 	}
 	require.Contains(t, failures, words[1])
 	return describe(s.call.Missed(now, attempt), now)

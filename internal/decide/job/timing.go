@@ -41,14 +41,19 @@ func (t Timing) PauseRetry() time.Duration {
 	return min(max(t.Window/8, 50*time.Millisecond), time.Second)
 }
 
-// OverlapWarning is the message for a skip that [Timing.Overlap] suspects.
-const OverlapWarning = "job skipped for an earlier run: its interval must be longer than the window, and than the job, plus the wait"
+// OverlapWarning is the message for a skip that [Timing.Overlaps].
+const OverlapWarning = "job skipped for an earlier run: that run may hang or have left a process behind; " +
+	"if not, the interval must be longer than the window, and than the job, plus the wait"
 
-// Overlap reports whether a skip is probably a mistake, and how far apart the other run and
-// the call were due, at least. That run's keys have some TTL left, and the call has taken some time. met says
-// how much earlier or later another call began that has met the same run, or is 0 if none is known.
-func (t Timing) Overlap(left, took, met time.Duration) (earlier time.Duration, suspect bool) {
-	earlier = max(t.Hold()-left-took, met)
-	jitter := min(t.Window/10, longestWait) // of the starts of a scheduler
-	return earlier, earlier >= t.Window-jitter
+// Overlaps reports whether a call has lost its run to one that was due so much earlier, or later.
+func (t Timing) Overlaps(earlier time.Duration) bool { return earlier.Abs() >= t.Window }
+
+// Age returns how much earlier than a call a run was due at least, if its token has no date. The run's
+// keys have some TTL left, and the call has taken some time.
+func (t Timing) Age(left, took time.Duration) time.Duration { return max(t.Hold()-left-took, 0) }
+
+// WindowLeft returns for how long after the beginning of a call the window lasts of a run that was due so much
+// earlier. The TTL of its keys limits the effect of clocks that differ.
+func (t Timing) WindowLeft(earlier, left, took time.Duration) time.Duration {
+	return min(t.Window-max(earlier, 0), took+left-t.Wait)
 }

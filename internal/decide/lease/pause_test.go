@@ -132,6 +132,11 @@ func (x *explorer) suffer(from *world, n int, step func(string, int, int, func(*
 		})
 	}
 
+	// A holder cannot tell a deletion from a loss if a lone node pauses before it has noticed.
+	if x.named(n) && from.ghost[0].broken+from.ghost[1].broken > 0 && !x.unnoticed {
+		return
+	}
+
 	if x.evicts {
 		lose("evicts the key", func(s *site) { x.forget(s, false) })
 	}
@@ -142,10 +147,6 @@ func (x *explorer) suffer(from *world, n int, step func(string, int, int, func(*
 		return
 	}
 
-	// A holder cannot tell a deletion from a loss if a new server comes before it has noticed.
-	if from.ghost[0].broken+from.ghost[1].broken > 0 && !x.unnoticed {
-		return
-	}
 	replace := func(what string, do func(s *site)) {
 		lose(what, func(s *site) {
 			s.server += maxNodes
@@ -182,16 +183,15 @@ func (x *explorer) beginPause(s *site) {
 	}
 }
 
-// knowsItsServers reports whether a deletion now would be on servers that the holder knows to have had its keys.
-func (x *explorer) knowsItsServers(w *world) bool {
-	for c := range w.lease {
-		for n := range x.lone(c).All {
-			if w.valid(c) > 0 && w.site[n].found[c] != w.site[n].server {
-				return false
-			}
+// pausesAlone reports whether a lone node pauses. A holder then takes a deletion for a loss, so a break
+// replaces its token instead.
+func (x *explorer) pausesAlone(w *world) bool {
+	for n := range (x.lone(0) | x.lone(1)).All {
+		if w.site[n].paused > 0 {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // tickPause lets one unit of time pass for a node's pause, and for the passes on their way to it.
@@ -237,7 +237,7 @@ var pauseConfigs = []config{
 	{name: "one-restore-lost", about: "connections are lost, commands come late", nodes: 1, ttl: 3, guard: 3, losses: 2, alone: true, renews: true, checks: true, restarts: true, lost: 1, passes: ownPromise},
 	{name: "one-restore-deep", about: "and rounds overlap", nodes: 1, ttl: 3, guard: 3, losses: 2, alone: true, renews: true, checks: true, lost: 1, deep: 1, safety: true, passes: ownPromise},
 	{name: "one-restore-evict", about: "the server enforces the pause, and evicts", nodes: 1, ttl: 3, guard: 3, losses: 2, alone: true, renews: true, checks: true, evicts: true, lost: 1, passes: ownPromise},
-	{name: "one-restore-break", about: "somebody deletes the keys", nodes: 1, ttl: 3, guard: 3, losses: 2, alone: true, renews: true, checks: true, breaks: true, deep: 1, passes: ownPromise},
+	{name: "one-restore-break", about: "somebody deletes the keys", nodes: 1, ttl: 3, guard: 3, losses: 2, alone: true, renews: true, checks: true, breaks: true, evicts: true, deep: 1, passes: ownPromise},
 	{name: "one-restore-resume", about: "another process takes over", nodes: 1, ttl: 2, guard: 2, losses: 2, alone: true, renews: true, resumes: true, passes: ownPromise},
 	{name: "one-restore-floor", about: "the keys of a job outlast their TTL", nodes: 1, ttl: 2, floor: 4, keeps: 1, guard: 4, losses: 2, alone: true, renews: true, checks: true, passes: ownPromise},
 	{name: "two-restore", large: true, about: "a single node, and unequal TTLs", nodes: 1, ttl: 3, short: 2, guard: 3, losses: 2, renews: true, evicts: true, lost: 1, safety: true, passes: ownPromise},

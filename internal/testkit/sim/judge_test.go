@@ -509,6 +509,10 @@ func (w *world) endedByClose(p *process) {
 func (w *world) written(node, client int, script *scripts.Script, _, args []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(args) == 0 { // The lookout reads the notice of a break.
+		return
+	}
+
 	about := onNode{node, client, args[0]}
 	switch {
 	case script.Name == "release", script.Name == "unshare":

@@ -138,7 +138,7 @@ func (p *process) acquire(r *rand.Rand) *holder {
 	ttl := pick(r, p.ttls())
 	h := &holder{process: p, ttl: ttl}
 	noRefill := r.IntN(4) == 0
-	options := []redlock.LockOption{redlock.WithTTL(ttl), config.LockFunc(func(c *config.Lock) { c.Compat.NoRefill = noRefill })}
+	options := []redlock.LockOption{redlock.WithTTL(ttl), config.LockFunc(func(c *config.Lock) { c.Compat.Sparing = noRefill })}
 	var maxHold time.Duration
 	if h.renewed = r.IntN(4) == 0; h.renewed {
 		options = append(options, redlock.WithAutoRenew(true))

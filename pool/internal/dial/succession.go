@@ -38,6 +38,9 @@ func (s *Server) Promoted() bool { return s.promoted }
 // Tenure returns the server's time as a master.
 func (s *Server) Tenure() connpolicy.Tenure { return s.tenure }
 
+// History returns the replication id of a master.
+func (s *Server) History() string { return s.history }
+
 // findTenure must follow [Dialer.startGuard], which finds the id that stands in for a hidden run id. The
 // replication id of any other master counts only after a promotion, because a first replica changes it too.
 func (s *Server) findTenure() connpolicy.Tenure {
