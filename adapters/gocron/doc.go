@@ -74,8 +74,8 @@
 //     instance. This package logs such errors at level Error (see [WithLogger]).
 //
 // If a job's previous run still holds the lock, as when it hangs or a guard's pause has delayed it,
-// the next run is skipped with ErrTaken. If an instance can tell that the lock belongs to an
-// earlier run, it logs a warning through its redlock.Locker (see [redlock.WithLogger]).
+// the next run is skipped with ErrTaken. The instance then
+// logs a warning through its redlock.Locker (see [redlock.WithLogger]).
 //
 // # When a release is not confirmed
 //
