@@ -110,22 +110,35 @@ func TestAnEvictionIsNoticedThoughTheServerHadNoLimitWhenTheRivalConnected(t *te
 	require.ErrorContains(t, err, "has evicted keys")
 }
 
-func TestAServerThatEvictsNoMoreIsNotAskedForItsCount(t *testing.T) {
+func TestTurningEvictionOffEndsNoPauseOfALongLock(t *testing.T) {
+	t.Parallel()
+	var addrs []string
+	for range 3 {
+		c := newCache(t)
+		c.evictAll()
+		c.do("CONFIG", "SET", "maxmemory-policy", "noeviction")
+		addrs = append(addrs, c.Addr())
+	}
+
+	l := lockerOn(t, addrs)
+	require.NoError(t, l.Do(t.Context(), "short", noWork))
+	_, err := l.TryAcquire(t.Context(), job, redlock.WithTTL(time.Hour))
+	require.ErrorContains(t, err, "has evicted keys")
+}
+
+func TestAnEvictionIsNoticedAsSoonAsEvictionIsTurnedOn(t *testing.T) {
 	t.Parallel()
 	c := newCache(t)
-	c.evictAll()
 	c.do("CONFIG", "SET", "maxmemory-policy", "noeviction")
-	l := lockerOn(t, []string{c.Addr()}, redlock.WithRestartGuard(time.Second), redlock.WithTTL(time.Second))
-	work := func(context.Context, *redlock.Lock) error { return nil }
-	require.NoError(t, l.Do(t.Context(), job, work, redlock.WithOutageTolerance(time.Minute)))
-
-	c.do("CONFIG", "RESETSTAT")
-	for range 10 {
-		require.NoError(t, l.Do(t.Context(), job, work))
-	}
-	stats, err := redis.String(c.Do("INFO", "commandstats"))
+	c.endFirstPause()
+	l := lockerOn(t, []string{c.Addr()})
+	_, err := l.Acquire(t.Context(), job)
 	require.NoError(t, err)
-	assert.Regexp(t, `cmdstat_info:calls=1?\d,`, stats, "each of the ten locks may read only the replication id")
+
+	c.do("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+	c.evictAll()
+	_, err = l.TryAcquire(t.Context(), job)
+	require.ErrorContains(t, err, "has evicted keys")
 }
 
 func TestAHeldLockSurvivesEvictionsOnOneNodeAfterTheOther(t *testing.T) {

@@ -227,6 +227,21 @@ func TestARunWithTheMarkOfFormat5Counts(t *testing.T) {
 	})
 }
 
+func TestTheDateOfARunAndTheTombstoneOfABreakKeepTheirForm(t *testing.T) {
+	onStoredData(t, 3, func(t *testing.T, s storedData) {
+		s.set(job, "3q2-7wAAAAAAAAAAAAAAAD.ann~redlock:946684800000", time.Minute)
+		s.set("other", "redlock-break-is-going.redlock break", time.Minute)
+		for name, owner := range map[string]string{job: "ann", "other": "redlock break"} {
+			_, err := s.locker.TryAcquire(t.Context(), name)
+			require.Equal(t, owner, requireQuorumError(t, err).Owner)
+
+			ran, err := s.locker.DoOnce(t.Context(), name, time.Minute, noWork)
+			require.NoError(t, err)
+			require.False(t, ran)
+		}
+	})
+}
+
 func TestAWaiterOfFormat6IsWokenAtEveryNodeAndOursHaveItsForm(t *testing.T) {
 	onStoredData(t, 3, func(t *testing.T, s storedData) {
 		k := held(t, s.Cluster)

@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,5 +128,29 @@ func TestAWindowThatIsLongerThanAnExplicitGuardIsKept(t *testing.T) {
 
 		_, err := l.DoOnce(t.Context(), "other", time.Hour, func(context.Context, *redlock.Lock) error { return nil }, redlock.WithAutoRenew(false))
 		require.ErrorIs(t, err, redlock.ErrConfig, "without renewals, the window is the job's TTL")
+	})
+}
+
+func TestAPauseThatKeepsBeginningIsNotSaidToEndByItself(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		l := plainLocker(t, c, c.Addrs())
+		says := func() string {
+			_, err := l.TryAcquire(t.Context(), job)
+			require.Error(t, err)
+			return err.Error()
+		}
+
+		for _, recurs := range []bool{false, false, true, true} {
+			flushNode(t, c, 0)
+			text := says()
+			assert.Equal(t, recurs, strings.Contains(text, "keeps beginning"), text)
+			assert.Equal(t, !recurs, strings.Contains(text, "ends by itself"), text)
+			time.Sleep(2 * time.Second)
+		}
+
+		time.Sleep(time.Minute)
+		flushNode(t, c, 0)
+		assert.Contains(t, says(), "ends by itself")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"math"
 	"net"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
+	"github.com/redquorum/go-redlock/redlock/semaphore"
 )
 
 // refused checks that err is ErrConfig and says all of this.
@@ -153,6 +155,7 @@ func TestOptionsOfNewThatMakeNoSenseAreRefused(t *testing.T) {
 		{redlock.WithLogger(nil), []string{"WithLogger(nil)"}},
 		{redlock.WithDialer(nil), []string{"WithDialer(nil)"}},
 		{redlock.WithTLSConfig(nil), []string{"WithTLSConfig(nil)"}},
+		{redlock.WithAutoRenew(false), []string{"WithAutoRenew(false)", "each call"}},
 		{nil, []string{"option 2 is nil"}},
 	} {
 		t.Run(fmt.Sprint(test.says), func(t *testing.T) {
@@ -160,6 +163,26 @@ func TestOptionsOfNewThatMakeNoSenseAreRefused(t *testing.T) {
 			refused(t, err, test.says...)
 		})
 	}
+}
+
+func TestWhatCannotBeObeyedIsRefused(t *testing.T) {
+	for option, node := range map[string]pool.Config{
+		"WithKeyPrefix":   {KeyPrefix: "lock:"},
+		"WithNodeTimeout": {Timeout: time.Second},
+		"WithLogger":      {Logger: slog.Default()},
+		"WithObserver":    {Monitor: func(pool.Change) {}},
+	} {
+		node.Address = threeNodes[0]
+		_, err := redlock.NewWithNodes([]pool.Config{node})
+		refused(t, err, option)
+	}
+
+	l, err := redlock.New(threeNodes, redlock.WithOutageTolerance(time.Minute), redlock.WithMinHold(time.Second))
+	require.NoError(t, err)
+	defer l.Close()
+	_, err = l.DoOnce(t.Context(), job, time.Minute, noWork, redlock.WithOutageTolerance(time.Minute))
+	refused(t, err, "WithOutageTolerance(1m0s)", "WithMaxWait")
+	refused(t, semaphore.Do(t.Context(), l, job, 2, noWork, redlock.WithMinHold(time.Second)), "WithMinHold(1s)", "permit")
 }
 
 func TestAllOptionsThatAreWrongAreNamedTogether(t *testing.T) {

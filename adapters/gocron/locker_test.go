@@ -228,6 +228,11 @@ func TestBadArgumentsAreRefusedAtStartup(t *testing.T) {
 			"hold without a unit": {locker, 30, nil},
 			"nil option":          {locker, time.Second, []redlockgocron.Option{nil}},
 			"nil logger":          {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLogger(nil)}},
+			"a minimum hold":      {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithMinHold(time.Second))}},
+			"a wait":              {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithMaxWait(time.Second))}},
+			"attempts":            {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithMaxAttempts(1))}},
+			"a tolerance":         {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithOutageTolerance(0))}},
+			"no renewal":          {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithAutoRenew(false))}},
 			"shared lock":         {locker, time.Second, []redlockgocron.Option{redlockgocron.WithLockOptions(redlock.WithShared(true))}},
 		} {
 			_, err := redlockgocron.NewLocker(c.locker, c.minHold, c.opts...)

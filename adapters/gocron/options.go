@@ -96,6 +96,8 @@ func (s *settings) reservedOption() string {
 		return "WithMaxWait"
 	case given.MaxAttempts != 0:
 		return "WithMaxAttempts"
+	case given.Origins.OutageTolerance != config.FromDefault:
+		return "WithOutageTolerance"
 	case !given.AutoRenew:
 		return "WithAutoRenew"
 	}

@@ -164,7 +164,22 @@ func TestNobodyWaitsForTheRest(t *testing.T) {
 	})
 }
 
-func TestExtendHealsANodeOnlyIfTold(t *testing.T) {
+// The mutex wins on a bare quorum, as it often does under contention, and is never extended.
+func TestAMutexWithoutOptionsSurvivesARollingRestart(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, c *redlocktest.Cluster) {
+		c.Node(2).Set(job, "a loser", 10*time.Millisecond)
+		m := locked(t, newRedsync(t, c), redsync.WithExpiry(time.Minute))
+		for node := range 3 {
+			time.Sleep(2 * time.Second)
+			require.NoError(t, c.Node(node).RestartEmpty())
+		}
+
+		time.Sleep(2 * time.Second)
+		require.Equal(t, map[string]int{m.Value(): 3}, c.Holders(job))
+	})
+}
+
+func TestWithoutAGuardExtendHealsANodeOnlyIfTold(t *testing.T) {
 	for name, test := range map[string]struct {
 		options []redsync.Option
 		want    int
@@ -174,7 +189,7 @@ func TestExtendHealsANodeOnlyIfTold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, func(t *testing.T, c *redlocktest.Cluster) {
-				m := locked(t, newRedsync(t, c), test.options...)
+				m := locked(t, newUnguardedOn(t, redigoPools(t, c, c.Dial)...), test.options...)
 				c.Node(2).Delete(job)
 				ok, err := m.Extend()
 				require.NoError(t, err)

@@ -65,7 +65,7 @@ func (c *Lock) validateWindow(l *Labels) error {
 		return Errorf("%s: less than %v; make it longer than the starts of the replicas differ", l.window(c.Window), min(c.MaxWait, job.ShortestWait))
 	case c.Window > clock.Longest-c.MaxWait:
 		return Errorf("%s: with the wait, that is more than 366 days", l.window(c.Window))
-	case c.Origins.OutageTolerance != FromDefault:
+	case c.Scheduled && c.Origins.OutageTolerance != FromDefault:
 		return Errorf("%s: a job that runs once retries for as long as its wait; use %s instead",
 			l.Spell("WithOutageTolerance", c.OutageTolerance), l.Spell("WithMaxWait", nil))
 	case c.MinHold != 0:

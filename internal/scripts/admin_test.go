@@ -167,3 +167,13 @@ func FuzzParseReaders(f *testing.F) {
 		}
 	})
 }
+
+func FuzzParseBury(f *testing.F) {
+	anyreply.Seed(f)
+	f.Fuzz(func(t *testing.T, data []byte, _ uint8) {
+		found, left, err := scripts.ParseBury(anyreply.Of(data, 2))
+		if err == nil {
+			require.True(t, found >= scripts.NoTTL && found <= scripts.Buried && left >= 0)
+		}
+	})
+}

@@ -33,7 +33,7 @@ func DateOf(token string) (due time.Time, known bool) {
 }
 
 func cutDate(text string) (before string, due time.Time, found bool) {
-	before, digits, _ := strings.CutLast(text, dateMark)
+	before, digits, _ := strings.CutLast(text, dateMark) // Without the mark, there are no digits.
 	ms, err := strconv.ParseUint(digits, 10, 48)
 	if err != nil {
 		return text, time.Time{}, false

@@ -1,0 +1,168 @@
+package admin_test
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
+)
+
+// This file breaks the locks of living holders. No Locker has an option.
+
+func plainLocker(t *testing.T, c *redlocktest.Cluster) client {
+	t.Helper()
+	l, err := redlock.New(c.Addrs(), redlock.WithDialer(c.Dial))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	return client{l, admin.Of(l)}
+}
+
+var livingHolders = map[string][]redlock.LockOption{
+	"renewed":        {redlock.WithAutoRenew(true)},
+	"not renewed":    {redlock.WithTTL(time.Hour)},
+	"renewed rarely": {redlock.WithTTL(time.Hour), redlock.WithAutoRenew(true)},
+	"a reader":       {redlock.WithTTL(time.Hour), redlock.WithShared(true)},
+}
+
+// forEachLivingHolder runs a test with the holder's lock, and an operator that has inspected it.
+func forEachLivingHolder(t *testing.T, test func(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock, breakLock func(context.Context) error)) {
+	t.Helper()
+	for kind, opts := range livingHolders {
+		for _, nodes := range []int{1, 3} {
+			t.Run(kind+"/"+strconv.Itoa(nodes), func(t *testing.T) {
+				synctest.Test(parallel(t), func(t *testing.T) {
+					c := newCluster(t, nodes)
+					k, operator := acquired(t, plainLocker(t, c), job, opts...), plainLocker(t, c)
+					time.Sleep(time.Second)
+					s := inspected(t, operator)
+					test(t, c, k, func(ctx context.Context) error { return operator.Break(ctx, s) })
+				})
+			})
+		}
+	}
+}
+
+// awaitAsRival waits for the lock in the background, and requires that k has ended when it gets it.
+func awaitAsRival(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock) (wait func()) {
+	t.Helper()
+	var rival sync.WaitGroup
+	l := plainLocker(t, c)
+	rival.Go(func() {
+		assert.NoError(t, l.Do(t.Context(), job, func(context.Context, *redlock.Lock) error {
+			assert.Zero(t, k.Validity(), "two holders")
+			return nil
+		}, redlock.WithMaxWait(time.Minute)))
+	})
+	return rival.Wait
+}
+
+func TestNobodyGetsABrokenLockBeforeItsHolderKnows(t *testing.T) {
+	forEachLivingHolder(t, func(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock, breakLock func(context.Context) error) {
+		wait := awaitAsRival(t, c, k)
+		assert.LessOrEqual(t, took(func() {
+			require.NoError(t, breakLock(t.Context()))
+			require.ErrorIs(t, k.Err(), redlock.ErrLost)
+			wait()
+		}), 11*time.Second)
+	})
+}
+
+func TestABreakThatIsInterruptedGivesNoSecondHolder(t *testing.T) {
+	forEachLivingHolder(t, func(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock, breakLock func(context.Context) error) {
+		defer awaitAsRival(t, c, k)()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, breakLock(ctx), context.DeadlineExceeded)
+	})
+}
+
+func TestNoRestartUndoesABreak(t *testing.T) {
+	for _, when := range []time.Duration{0, 100 * time.Millisecond, 9900 * time.Millisecond} {
+		t.Run(when.String(), func(t *testing.T) {
+			forEachLivingHolder(t, func(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock, breakLock func(context.Context) error) {
+				restart := func() { assert.NoError(t, c.Node(0).RestartEmpty()) }
+				time.AfterFunc(when+time.Millisecond, restart)
+				require.NoError(t, breakLock(t.Context()))
+				require.ErrorIs(t, k.Err(), redlock.ErrLost)
+
+				restart()
+				time.Sleep(20 * time.Second)
+				harness.RequireFree(t, c, job)
+			})
+		})
+	}
+}
+
+// The token is missing when the break begins, but its holder has not noticed yet.
+func TestABreakWaitsForAHolderThatIsAboutToRestoreItsKey(t *testing.T) {
+	forEachLivingHolder(t, func(t *testing.T, c *redlocktest.Cluster, k *redlock.Lock, breakLock func(context.Context) error) {
+		conn := dialNode(t, c, 0)
+		_, err := conn.Do("FLUSHALL")
+		require.NoError(t, err)
+
+		require.NoError(t, breakLock(t.Context()))
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		time.Sleep(20 * time.Second)
+		harness.RequireFree(t, c, job)
+	})
+}
+
+// A holder may not have seen the tombstone yet, and would restore its key.
+func TestTheWaitOfABreakBeginsAgainWhenItsTombstoneVanishes(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		acquired(t, plainLocker(t, c), job, redlock.WithTTL(time.Hour))
+		operator, conn := plainLocker(t, c), dialNode(t, c, 0)
+		time.AfterFunc(9*time.Second, func() {
+			_, err := conn.Do("FLUSHALL")
+			assert.NoError(t, err)
+		})
+		assert.GreaterOrEqual(t, took(func() { require.NoError(t, operator.Break(t.Context(), inspected(t, operator))) }), 19*time.Second)
+	})
+}
+
+func TestTwoBreaksAtOnceBothWaitForTheHolder(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		k := acquired(t, plainLocker(t, c), job, redlock.WithTTL(time.Hour))
+		var operators sync.WaitGroup
+		for range 2 {
+			operator := plainLocker(t, c)
+			s := inspected(t, operator)
+			operators.Go(func() {
+				assert.NoError(t, operator.Break(t.Context(), s))
+				assert.ErrorIs(t, k.Err(), redlock.ErrLost)
+			})
+			time.Sleep(time.Second)
+		}
+		operators.Wait()
+	})
+}
+
+func TestABreakWaitsNoLongerThanTheLockWouldHaveLasted(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		l := plainLocker(t, c)
+		acquired(t, l, job, redlock.WithTTL(2*time.Second))
+		assert.Equal(t, 2*time.Second, took(func() { require.NoError(t, l.Break(t.Context(), inspected(t, l))) }))
+	})
+}
+
+func dialNode(t *testing.T, c *redlocktest.Cluster, node int) redis.Conn {
+	t.Helper()
+	conn, err := redis.Dial("tcp", c.Node(node).Addr(), redis.DialContextFunc(c.Dial))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = conn.Close() }) // A restart may have closed it.
+	return conn
+}

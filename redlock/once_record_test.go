@@ -1,0 +1,229 @@
+package redlock_test
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/redlock"
+	"github.com/redquorum/go-redlock/redlock/admin"
+)
+
+// This file is about the losses of a run's keys that somebody can know of.
+
+func TestALivingRunnerRestoresTheRecordOfItsRun(t *testing.T) {
+	for accident, strike := range accidents {
+		for _, nodes := range []int{1, 3} {
+			t.Run(accident+"/"+strconv.Itoa(nodes), func(t *testing.T) {
+				synctest.Test(parallel(t), func(t *testing.T) {
+					c, j := laggingCluster(t, nodes), new(cronJob)
+					j.requireRuns(t, plainLocker(t, c, c.Addrs()), true)
+					for node := range nodes {
+						strike(t, c, node)
+					}
+
+					time.Sleep(window / 2)
+					ran, err := j.once(t, plainLocker(t, c, c.Addrs()), redlock.WithLongWindow(true))
+					require.NoError(t, err)
+					require.False(t, ran)
+
+					time.Sleep(window/2 + windowWait)
+					requireFree(t, c, job)
+				})
+			})
+		}
+	}
+}
+
+// The job loses its lock, but goes on.
+func TestARunIsRecordedAgainAlthoughItsLockWasLost(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 3), new(cronJob)
+		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(context.Context, *redlock.Lock) error {
+			time.Sleep(time.Second)
+			for node := range 3 {
+				flushNode(t, c, node)
+			}
+			j.requireRuns(t, plainLocker(t, c, c.Addrs()), false)
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+	})
+}
+
+// The hold is over before the lookout would ask by itself.
+func TestAShortWindowIsRestoredForACallerThatWaitsForThePause(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		for _, want := range []bool{true, false} {
+			ran, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, 2*time.Second, noWork)
+			require.NoError(t, err)
+			require.Equal(t, want, ran)
+			flushNode(t, c, 0)
+		}
+	})
+}
+
+func TestALockerDoesNotRepeatARunThatItHasMet(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		runner, skipper := plainLocker(t, c, c.Addrs()), plainLocker(t, c, c.Addrs())
+		j.requireRuns(t, runner, true)
+		time.Sleep(window / 2)
+		j.requireRuns(t, skipper, false)
+		c.Node(0).Delete(job)
+
+		time.Sleep(window/2 - time.Millisecond)
+		for _, l := range []*redlock.Locker{runner, skipper} {
+			ran, err := j.once(t, l)
+			require.False(t, ran)
+			require.ErrorContains(t, err, "has seen the job run")
+			synctest.Wait()
+		}
+
+		time.Sleep(time.Millisecond)
+		j.requireRuns(t, skipper, true)
+	})
+}
+
+func TestABrokenRunIsNotRestoredAndMayBeRepeated(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		runner := plainLocker(t, c, c.Addrs())
+		j.requireRuns(t, runner, true)
+		operator := admin.Of(plainLocker(t, c, c.Addrs()))
+		status, err := operator.Inspect(t.Context(), job)
+		require.NoError(t, err)
+		require.NoError(t, operator.Break(t.Context(), status))
+
+		flushNode(t, c, 0)
+		time.Sleep(6 * time.Second)
+		requireFree(t, c, job)
+		ran, err := j.once(t, runner, redlock.WithLongWindow(true))
+		require.NoError(t, err)
+		require.True(t, ran)
+	})
+}
+
+func TestALossThatFollowsAGrantWithinTheWindowCountsAsARestart(t *testing.T) {
+	for _, accident := range []string{"a flush", "a failover"} {
+		for _, nodes := range []int{1, 3} {
+			synctest.Test(t, func(t *testing.T) {
+				c, j := laggingCluster(t, nodes), new(cronJob)
+				busy := plainLocker(t, c, c.Addrs())
+				require.NoError(t, busy.Do(t.Context(), "other", noWork))
+				j.runAndExit(t, c)
+				time.Sleep(time.Second)
+				for node := range nodes {
+					accidents[accident](t, c, node)
+				}
+
+				// The pause is over, and locks have been granted again, when the job is due.
+				require.NoError(t, busy.Do(t.Context(), "other", noWork))
+				ran, err := j.once(t, busy)
+				requireForgotten(t, ran, err)
+				require.Regexp(t, "shorten.*WithLongWindow", err.Error())
+
+				time.Sleep(window)
+				j.requireRuns(t, busy, true)
+			})
+		}
+	}
+}
+
+func TestALossThatMayBeOlderThanTheWindowCostsNoRun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		l := plainLocker(t, c, c.Addrs())
+		j.requireRuns(t, l, true)
+		time.Sleep(10 * window)
+		flushNode(t, c, 0)
+		j.requireRuns(t, l, true)
+	})
+}
+
+// A first replica gives its master a new replication id, as a backup does.
+func TestThePauseForAFirstReplicaCostsNoRun(t *testing.T) {
+	t.Parallel()
+	const window = 15 * time.Second
+	lab := servers.For(t)
+	master, err := lab.Server()
+	require.NoError(t, err)
+	time.Sleep(window + 2*time.Second)
+
+	l := lockerOn(t, []string{master.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	require.NoError(t, l.Do(t.Context(), "other", noWork))
+	_, err = lab.Replica(master)
+	require.NoError(t, err)
+	require.NoError(t, l.Do(t.Context(), "other", noWork))
+
+	ran, err := l.DoOnce(t.Context(), job, window, noWork)
+	require.NoError(t, err)
+	require.True(t, ran)
+}
+
+func TestAJobWhoseSlotHasMovedFailsOnlyIfAMasterHasRestarted(t *testing.T) {
+	const window = 20 * time.Second
+	for _, restarts := range []bool{true, false} {
+		t.Run(strconv.FormatBool(restarts), func(t *testing.T) {
+			t.Parallel()
+			c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+			require.NoError(t, err)
+			from, to := c.Shards[0].Master, c.Shards[1].Master
+			time.Sleep(window + 2*time.Second)
+
+			if restarts {
+				require.NoError(t, from.Restart())
+				require.NoError(t, c.AwaitAgreement())
+			}
+			require.NoError(t, servers.MoveSlot(0, from, to, 0))
+
+			l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+			ran, err := l.DoOnce(t.Context(), slots.Tag(0), window, noWork, redlock.WithMaxWait(5*time.Second))
+			if restarts {
+				requireForgotten(t, ran, err)
+				return
+			}
+			require.NoError(t, err)
+			require.True(t, ran)
+		})
+	}
+}
+
+// Each caller is a new process, as under cron.
+func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		warnings := func() int {
+			var log strings.Builder
+			l := plainLocker(t, c, c.Addrs(), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+			new(cronJob).requireRuns(t, l, false)
+			require.NoError(t, l.Close())
+			return strings.Count(log.String(), "job skipped for an earlier run")
+		}
+
+		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(_ context.Context, k *redlock.Lock) error {
+			assert.Equal(t, "web1", k.Owner())
+			time.Sleep(window - time.Millisecond)
+			assert.Zero(t, warnings())
+			for range 3 {
+				time.Sleep(window)
+				assert.Equal(t, 1, warnings())
+			}
+
+			_, err := plainLocker(t, c, c.Addrs()).TryAcquire(t.Context(), job)
+			assert.Equal(t, "web1", requireQuorumError(t, err).Owner)
+			return nil
+		}, redlock.WithOwner("web1"))
+		require.NoError(t, err)
+	})
+}
