@@ -20,26 +20,35 @@ type losses struct {
 	paused  bool // A pause has begun since that grant.
 	evicted bool // An eviction is among its causes.
 
+	// outdated is what the newest connection had shown before that pause, if a newer one will follow.
+	outdated *dial.Server
+
 	earlier time.Duration // earlier is what after had returned when that grant came.
 }
 
 // granted notes that the server has granted a lock, for a call that was sent at some time.
 func (s *losses) granted(server *dial.Server, sentAt time.Duration) {
+	s.outdated = nil
 	*s = losses{grantedAt: max(sentAt, 1), tenure: server.Tenure(), history: server.History(), earlier: s.after(server)}
 }
 
 // notePause takes a pause that began at some time. An old one can still refuse a call with a long TTL.
-func (s *losses) notePause(began time.Duration, evicted bool) {
-	if began > s.grantedAt-connpolicy.ProofLasts {
-		s.paused, s.evicted = true, s.evicted || evicted
+func (s *losses) notePause(began time.Duration, evicted bool, outdated *dial.Server) {
+	if began <= s.grantedAt-connpolicy.ProofLasts {
+		return
 	}
+
+	if !s.paused {
+		s.paused, s.outdated = true, outdated
+	}
+	s.evicted = s.evicted || evicted
 }
 
 // after returns a time after which keys may have been lost, or 0 if the pool knows of none.
 func (s *losses) after(server *dial.Server) time.Duration {
 	// A first replica or a backup gives a master a new replication id. That begins a pause, but loses nothing.
-	renamed := server.History() != s.history
-	if server.Tenure() != s.tenure || s.evicted || (s.paused && !renamed) {
+	mayBeRenamed := server == s.outdated || server.History() != s.history
+	if server.Tenure() != s.tenure || s.evicted || (s.paused && !mayBeRenamed) {
 		return s.grantedAt
 	}
 	return s.earlier

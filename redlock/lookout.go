@@ -3,6 +3,8 @@ package redlock
 import (
 	"context"
 	"hash/maphash"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 	"weak"
@@ -18,7 +20,7 @@ import (
 //
 // Every few seconds, it asks each server whether it pauses, and whether a lock is being broken. Under the
 // failover guard, the first question also finds a new master. Only if there is news does the [checker]
-// sweep the locks, so their number usually costs the nodes nothing.
+// sweep the locks, so the load on the nodes usually does not grow with their number.
 type lookout struct {
 	locker *Locker
 	every  time.Duration
@@ -31,12 +33,23 @@ type lookout struct {
 	pinned map[lockID]*Lock
 	loose  map[lockID]weak.Pointer[Lock]
 
+	records map[*runRecord]struct{} // There are at most maxPinned of these too.
+
 	timer   *time.Timer   // timer is nil until it is first needed.
 	dueAt   time.Duration // dueAt is when the timer fires, or 0 if it is not armed.
 	askedAt time.Duration // askedAt is when it has last fired.
 }
 
-const maxPinned = 1 << 12
+const (
+	maxPinned = 1 << 12
+	// maxSampled is how many locks one round of [lookout.forgetReleased] asks for.
+	maxSampled = 32
+)
+
+func (o *lookout) init(l *Locker) {
+	o.locker, o.every = l, l.restoration.lookout
+	o.pinned, o.loose, o.records = map[lockID]*Lock{}, map[lockID]weak.Pointer[Lock]{}, map[*runRecord]struct{}{}
+}
 
 // A lockID is the same for a lock and for those that resume it. It is a hash, because the token is a secret.
 type lockID uint64
@@ -52,8 +65,15 @@ func (k *Lock) isQuiet() bool {
 	return k.lease.Guarded && (!k.config.AutoRenew || k.config.TTL/3 > k.locker.lookout.every || k.config.Scheduled)
 }
 
-// add looks out for a lock from now on. The next question comes by the time latest.
-func (o *lookout) add(k *Lock, now, latest time.Duration) {
+// isValid is like [Lock.Err], but ends no lock. One that is left to expire is no loss.
+func (k *Lock) isValid() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.held && k.readLocked() < k.deadlineLocked()
+}
+
+// add looks out for a lock from now on.
+func (o *lookout) add(k *Lock, now time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -64,7 +84,22 @@ func (o *lookout) add(k *Lock, now, latest time.Duration) {
 	} else {
 		o.loose[id] = weak.Make(k)
 	}
-	o.armLocked(now, latest)
+	o.armLocked(now, config.Unlimited)
+}
+
+func (o *lookout) addRecord(r *runRecord) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.records) < maxPinned {
+		o.records[r] = struct{}{}
+		o.armLocked(o.locker.now(), r.windowEnd)
+	}
+}
+
+func (o *lookout) removeRecord(r *runRecord) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.records, r)
 }
 
 // forget stops looking out for a token that another Lock has taken over, or has released.
@@ -112,44 +147,36 @@ func (o *lookout) stop() {
 	}
 	clear(o.pinned)
 	clear(o.loose)
+	clear(o.records)
 }
 
-// locks returns the locks that still need the lookout, and forgets the others. It ends none, because a lock that
-// is left to expire is no loss. latest is when the first of their windows ends.
-func (o *lookout) locks(now time.Duration) (needy []*Lock, latest time.Duration) {
+// needy returns the locks and the records that still need the lookout, and forgets the others.
+func (o *lookout) needy() ([]*Lock, []*runRecord) {
 	o.mu.Lock()
-	all := make([]*Lock, 0, len(o.pinned)+len(o.loose))
-	for _, k := range o.pinned {
-		all = append(all, k)
-	}
+	now := o.locker.now()
+	maps.DeleteFunc(o.records, func(r *runRecord, _ struct{}) bool { return now >= r.keptUntil })
+	records := slices.Collect(maps.Keys(o.records))
+
+	locks := slices.Collect(maps.Values(o.pinned))
 	for id, pointer := range o.loose {
 		if k := pointer.Value(); k != nil {
-			all = append(all, k)
+			locks = append(locks, k)
 		} else {
 			delete(o.loose, id)
 		}
 	}
 	o.mu.Unlock()
 
-	needy, latest = all[:0], config.Unlimited
-	for _, k := range all {
-		k.mu.Lock()
-		isValid, run := k.held && now < k.deadlineLocked(), k.run
-		k.mu.Unlock()
-
-		if !isValid && now >= run.keptUntil {
+	return slices.DeleteFunc(locks, func(k *Lock) bool {
+		hasEnded := !k.isValid()
+		if hasEnded {
 			o.remove(k)
-			continue
 		}
-		needy = append(needy, k)
-		if now < run.windowEnd {
-			latest = min(latest, run.windowEnd)
-		}
-	}
-	return needy, latest
+		return hasEnded
+	}), records
 }
 
-// look asks the nodes for news, if any lock is left.
+// look asks the nodes for news, if any lock or record is left.
 func (o *lookout) look() {
 	l := o.locker
 	if !l.ops.Enter() {
@@ -163,21 +190,35 @@ func (o *lookout) look() {
 	o.dueAt, o.askedAt = 0, now
 	o.mu.Unlock()
 
-	locks, latest := o.locks(now)
-	if len(locks) == 0 {
+	locks, records := o.needy()
+	keys, latest := make([]string, 0, len(locks)+len(records)), config.Unlimited
+	for _, k := range locks {
+		keys = append(keys, k.keys[0])
+	}
+	for _, r := range records {
+		keys = append(keys, r.key)
+		if now < r.windowEnd {
+			latest = min(latest, r.windowEnd)
+		}
+	}
+	if len(keys) == 0 {
 		return
 	}
+
 	o.mu.Lock()
 	o.armLocked(now, latest)
 	o.mu.Unlock()
 
-	if wasStopped || o.hasNews(locks) {
-		l.checker.doubt()
+	switch {
+	case wasStopped, o.hasNews(keys):
+		l.checker.afterNews.want()
+	case len(l.nodes) == 1 && l.checker.afterNews.isIdle():
+		o.forgetReleased(locks)
 	}
 }
 
-// hasNews reports whether a server of the locks pauses, a lock is being broken, or too few nodes can tell.
-func (o *lookout) hasNews(locks []*Lock) bool {
+// hasNews reports whether a server of the keys pauses, a lock is being broken, or too few nodes can tell.
+func (o *lookout) hasNews(keys []string) bool {
 	l := o.locker
 
 	var questions []question
@@ -187,27 +228,25 @@ func (o *lookout) hasNews(locks []*Lock) bool {
 	}
 	notices := len(questions)
 
-	// One lock speaks for all on its server.
+	// One key speaks for all on its server.
 	asked := map[*pool.Pool]bool{}
 	for node := range l.restoration.guarded.All {
-		for _, k := range locks {
-			if server := l.nodes[node].Server(k.keys[0]); !asked[server] {
+		for _, key := range keys {
+			if server := l.nodes[node].Server(key); !asked[server] {
 				asked[server] = true
-				questions = append(questions, l.pauseQuestion(node, k.keys[0], shortestCover))
+				questions = append(questions, l.pauseQuestion(node, key, shortestCover))
 			}
 		}
 	}
 
 	var failed lease.Set
-	for i, r := range l.ask(questions)(context.Background()) {
-		var news bool
-		var err error
+	for i, r := range l.ask(context.Background(), questions...) {
+		read := readPause
 		if i < notices {
-			news, err = readNotice(r)
-		} else {
-			news, err = readPause(r)
+			read = readNotice
 		}
 
+		news, err := read(r)
 		if news {
 			return true
 		}
@@ -216,6 +255,41 @@ func (o *lookout) hasNews(locks []*Lock) bool {
 		}
 	}
 	return !l.set.Lists.Quorum(^failed)
+}
+
+// forgetReleased asks a Locker's only node for some of the locks that nothing renews, and forgets those that are gone. Another
+// process may have released them by their token. In the next pause, they would take the key from its holder.
+//
+// On several nodes, the others show that a lock is gone. This ends no lock, because a hand-over is no loss.
+func (o *lookout) forgetReleased(locks []*Lock) {
+	l := o.locker
+	locks = slices.DeleteFunc(locks, func(k *Lock) bool { return k.config.AutoRenew })
+	locks = locks[:min(len(locks), maxSampled)] // Their order is random.
+
+	peeks := make([]question, len(locks))
+	for i, k := range locks {
+		peeks[i] = l.keyQuestion(0, k.keys[0])
+	}
+
+	var gone []*Lock
+	var pauses []question
+	for i, r := range l.ask(context.Background(), peeks...) {
+		if found, err := readKey(r); err == nil && !locks[i].mayBe(found.Value) {
+			gone, pauses = append(gone, locks[i]), append(pauses, l.pauseQuestion(0, locks[i].keys[0], shortestCover))
+		}
+	}
+
+	// A server that has lost the key by accident pauses. Only a question after the peek can rule that out.
+	for i, r := range l.ask(context.Background(), pauses...) {
+		if isPausing, err := readPause(r); err == nil && !isPausing {
+			o.remove(gone[i])
+		}
+	}
+}
+
+// mayBe reports whether a key with that value may be the lock's, or tells of a break that its holder must learn of.
+func (k *Lock) mayBe(value string) bool {
+	return value == k.Token() || value == scripts.Tombstone || (k.config.Shared && scripts.IsShared(value))
 }
 
 // readNotice reports whether a lock is being broken.

@@ -170,18 +170,26 @@ func TestManyLocksSurviveARollingRestartAtADistance(t *testing.T) {
 	})
 }
 
-func TestTheLookoutCostsTwoCallsHoweverManyLocksThereAreAndEndsWithThem(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
+func TestTheLookoutHasABoundedCostAndEndsWithItsLocks(t *testing.T) {
+	for nodes, callsPerRound := range map[int]int{1: 2 + 32, 3: 2} {
+		requireLookoutCosts(t, nodes, callsPerRound)
+	}
+}
+
+func requireLookoutCosts(t *testing.T, nodes, callsPerRound int) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		c := newCluster(t, 1)
+		c := newCluster(t, nodes)
 		l := plainLocker(t, c, c.Addrs(), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 		for i := range 50 {
 			acquired(t, l, strconv.Itoa(i), redlock.WithTTL(time.Minute))
 		}
 
+		time.Sleep(time.Second)
 		before := calls(c)[0]
-		time.Sleep(31 * time.Second)
-		assert.Equal(t, 2*6, calls(c)[0]-before)
+		time.Sleep(30 * time.Second)
+		assert.InDelta(t, 7*callsPerRound, calls(c)[0]-before, float64(callsPerRound), "a round every 4 to 5 s")
 
 		time.Sleep(time.Minute)
 		before = commands(c)[0]
@@ -239,6 +247,41 @@ func TestALockThatThisLockerHasResumedAndReleasedDoesNotComeBack(t *testing.T) {
 		restartEmpty(t, c.Node(0), 0)
 		time.Sleep(10 * time.Second)
 		requireFree(t, c, job)
+	})
+}
+
+func TestALockThatAnotherLockerHasReleasedLeavesTheKeyToItsSuccessor(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		first := acquired(t, plainLocker(t, c, c.Addrs()), job, redlock.WithTTL(quietTTL))
+		second, err := plainLocker(t, c, c.Addrs()).Resume(t.Context(), first.Names(), first.Token())
+		require.NoError(t, err)
+		released(t, second)
+
+		// The first Locker asks sooner after the flush than the successor's.
+		time.Sleep(time.Second)
+		successor := acquired(t, plainLocker(t, c, c.Addrs()), job, redlock.WithTTL(quietTTL))
+		time.Sleep(6 * time.Second)
+		flushNode(t, c, 0)
+
+		time.Sleep(6 * time.Second)
+		requireHolders(t, c, successor, 1)
+	})
+}
+
+func TestALockThatIsFlushedJustAfterTheLookoutsQuestionsIsNotForgotten(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		k := acquired(t, plainLocker(t, c, c.Addrs()), job, redlock.WithTTL(quietTTL))
+		c.Node(0).SetReplyDelay(10 * time.Millisecond)
+		before := calls(c)[0]
+		for calls(c)[0] < before+2 {
+			time.Sleep(time.Millisecond)
+		}
+		flushNode(t, c, 0)
+
+		time.Sleep(6 * time.Second)
+		requireHolders(t, c, k, 1)
 	})
 }
 

@@ -3,7 +3,6 @@ package redlock
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
@@ -22,16 +21,21 @@ func (c *jobCall) noteRestarts() (young lease.Set) {
 
 	for i, n := range c.locker.nodes {
 		server := poolhooks.ReadinessOf(n.Server(c.keys[0]), 0)
-		if c.hasStarted(server) || (server.LostAfter != 0 && server.LostAfter > c.rules.EarliestRun()) {
+		// A cluster's master may have paused another slot only; see [jobCall.hasYoungSlot].
+		if c.hasStarted(server) || (c.hasLost(server) && len(n.Servers()) < 2) {
 			young |= 1 << i
 		}
 	}
-	c.rules.Restarted(c.locker.set.Lists, young|c.inherited, c.remnants())
+	c.rules.Restarted(c.locker.set.Lists, young|c.youngSlots, c.remnants())
 	return young
 }
 
 func (c *jobCall) hasStarted(server poolhooks.Readiness) bool {
 	return server.KnowsStart && server.StartedAt > c.rules.EarliestRun()
+}
+
+func (c *jobCall) hasLost(server poolhooks.Readiness) bool {
+	return server.LostAfter != 0 && server.LostAfter > c.rules.EarliestRun()
 }
 
 // noteBeforeRun tells the rules what matters only to a call that has won.
@@ -44,16 +48,16 @@ func (c *jobCall) noteBeforeRun(ctx context.Context) {
 			c.rules.MetRun()
 		}
 
-		if !c.config.RisksRepeat() && c.mayHaveInherited(ctx, node) {
-			c.inherited |= 1 << node
+		if !c.config.RisksRepeat() && c.hasYoungSlot(ctx, node) {
+			c.youngSlots |= 1 << node
 			c.noteRestarts()
 		}
 	}
 }
 
-// mayHaveInherited reports whether a node is a cluster in which the job's slot may have come from a young master. A
-// slot that arrives begins a pause, but nothing says where it came from. So any young master counts then.
-func (c *jobCall) mayHaveInherited(ctx context.Context, node int) bool {
+// hasYoungSlot reports whether a node is a cluster in which the job's slot has paused within the window, and may have lost keys
+// then. A slot that arrives begins a pause, but nothing says where it came from. So any young master counts.
+func (c *jobCall) hasYoungSlot(ctx context.Context, node int) bool {
 	l := c.locker
 	masters := l.nodes[node].Servers()
 	if len(masters) < 2 {
@@ -61,17 +65,25 @@ func (c *jobCall) mayHaveInherited(ctx context.Context, node int) bool {
 	}
 
 	// A pause that is as long as the window is still on if it has begun within the window.
-	results := l.ask([]question{l.pauseQuestion(node, c.keys[0], l.now()-c.rules.EarliestRun())})(ctx)
-	if hasPaused, err := readPause(results[0]); err == nil && !hasPaused {
-		return false
+	for _, r := range l.ask(ctx, l.pauseQuestion(node, c.keys[0], l.now()-c.rules.EarliestRun())) {
+		if hasPaused, err := readPause(r); err == nil && !hasPaused {
+			return false
+		}
+	}
+	if c.hasLost(poolhooks.ReadinessOf(l.nodes[node].Server(c.keys[0]), 0)) {
+		return true
 	}
 
 	pings := make([]question, len(masters))
 	for i, master := range masters {
 		pings[i] = question{master, pool.Call{Script: scripts.Command("PING")}} // The connection shows its uptime.
 	}
-	l.ask(pings)(ctx)
-	return slices.ContainsFunc(masters, func(master *pool.Pool) bool { return c.hasStarted(poolhooks.ReadinessOf(master, 0)) })
+	for i := range l.ask(ctx, pings...) {
+		if c.hasStarted(poolhooks.ReadinessOf(masters[i], 0)) {
+			return true
+		}
+	}
+	return false
 }
 
 // remnants returns the nodes that have refused a winning attempt for what may be left of a run.

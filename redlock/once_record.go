@@ -3,18 +3,26 @@ package redlock
 import (
 	"context"
 	"time"
+	"weak"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// Once the lock of a job has ended, its keys only record the run. Nobody relies on them as a lock, so the runner may put
-// them back during any pause, on any node, until the hold is over. Before that, the rules for held locks apply.
-
-// A runRecord has the times of a run whose keys its runner restores.
+// A runRecord stands for the keys of a job that has begun. Once its lock has ended, they only record the run. Nobody relies on
+// them as a lock, so the runner may put them back during any pause, on any node, until the hold is over.
 type runRecord struct {
+	locker    *Locker
+	name, key string
+	token     secret.Text
+	covered   time.Duration
+
+	// While the lock is held, the rules for held locks apply. Afterwards it must not keep its caller's context in memory.
+	lock weak.Pointer[Lock]
+
 	// windowEnd is when the lookout asks once more. A caller that has begun by then can still be waiting for a pause.
 	windowEnd time.Duration
 	keptUntil time.Duration
@@ -26,60 +34,52 @@ func (k *Lock) keepRecord() {
 		return
 	}
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
 	timing := k.config.Job()
-	k.run = runRecord{windowEnd: k.attempt.began + timing.Window, keptUntil: k.attempt.began + timing.Hold()}
-	k.locker.lookout.add(k, k.readLocked(), k.run.windowEnd)
+	k.locker.lookout.addRecord(&runRecord{
+		locker: k.locker, name: k.Name(), key: k.keys[0], token: k.token, covered: k.covered, lock: weak.Make(k),
+		windowEnd: k.attempt.began + timing.Window, keptUntil: k.attempt.began + timing.Hold(),
+	})
 }
 
-// sweepRecord is [Lock.sweep] for a lock that has ended, and whose record has some time left.
-func (k *Lock) sweepRecord(left time.Duration) func() bool {
-	if left < time.Millisecond {
-		return nil
-	}
-
-	l, key := k.locker, k.keys[0]
-	end := l.now() + left
+// sweep looks for the keys on every guarded node.
+func (r *runRecord) sweep(sweepReason) func() bool {
+	l := r.locker
 	var peeks []question
 	for node := range l.restoration.guarded.All {
-		peeks = append(peeks, question{l.nodes[node].Route(key), pool.Call{Script: scripts.Peek(key), Node: node}})
+		peeks = append(peeks, l.keyQuestion(node, r.key))
 	}
-	results := l.ask(peeks)
+	results := l.ask(context.Background(), peeks...)
 
 	return func() bool {
-		var free []question
 		told := ^l.restoration.guarded
-		for i, r := range results(context.Background()) {
-			found, err := readKey(r)
+		for i, result := range results {
+			found, err := readKey(result)
 			switch {
 			case err != nil:
 				continue
-			case found.Value == scripts.Tombstone:
-				k.dropRecord()
+			case found.Value == scripts.Tombstone: // Whoever breaks the lock of a job wants it to run again.
+				l.lookout.removeRecord(r)
+				l.runs.forget(r.name)
 				return true
 			case !found.Held:
-				free = append(free, peeks[i])
+				r.restore(peeks[i].call.Node)
 			}
 			told |= 1 << peeks[i].call.Node
 		}
-
-		// If a restoration fails, the lookout finds the pause again.
-		for i := range free {
-			call := &free[i].call
-			call.Script = scripts.Restore(k.keys, k.Token(), max(end-l.now(), time.Millisecond), scripts.Fencing{})
-			call.Pass, call.Covered, call.OnTime = &lease.Pass{Promised: config.Unlimited}, k.covered, true
-		}
-		l.ask(free)
 		return l.set.Lists.Quorum(told)
 	}
 }
 
-// dropRecord lets a job run again whose lock somebody has broken.
-func (k *Lock) dropRecord() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.run = runRecord{}
-	k.locker.lookout.remove(k)
-	k.locker.runs.forget(k.Name())
+// restore puts the key back if the node pauses. If that fails, the lookout finds the pause again.
+func (r *runRecord) restore(node int) {
+	l := r.locker
+	left := r.keptUntil - l.now()
+	if k := r.lock.Value(); left < time.Millisecond || (k != nil && k.isValid()) {
+		return
+	}
+
+	l.ask(context.Background(), question{l.nodes[node].Route(r.key), pool.Call{
+		Script: scripts.Restore([]string{r.key}, r.token.Reveal(), left, scripts.Fencing{}).InAnyPause(),
+		Node:   node, Pass: &lease.Pass{Promised: config.Unlimited}, Covered: r.covered, OnTime: true,
+	}})
 }

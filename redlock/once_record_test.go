@@ -3,11 +3,13 @@ package redlock_test
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -42,6 +44,19 @@ func TestALivingRunnerRestoresTheRecordOfItsRun(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Its address follows the failover when the pause of a restart would be over, but not that of a promotion.
+func TestARunnerThatReachesANewMasterLateRestoresItsRecord(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := laggingCluster(t, 1), new(cronJob)
+		runner, tap := cutOffLocker(t, c)
+		j.requireRuns(t, runner, true)
+		time.AfterFunc(19*time.Second, cutOff(c, tap))
+		require.NoError(t, c.Node(0).FailOver())
+
+		j.requireRuns(t, plainLocker(t, c, c.Addrs()), false)
+	})
 }
 
 // The job loses its lock, but goes on.
@@ -140,6 +155,38 @@ func TestALossThatFollowsAGrantWithinTheWindowCountsAsARestart(t *testing.T) {
 	}
 }
 
+// Another caller would skip for its keys.
+func TestACallerThatKnowsOfALossSetsNoKey(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		busy := plainLocker(t, c, c.Addrs())
+		require.NoError(t, busy.Do(t.Context(), "other", noWork))
+		flushNode(t, c, 0)
+		require.NoError(t, busy.Do(t.Context(), "other", noWork))
+
+		before := c.Node(0).CountOf("SET")
+		ran, err := j.once(t, busy)
+		requireForgotten(t, ran, err)
+		require.Equal(t, before, c.Node(0).CountOf("SET"))
+	})
+}
+
+func TestTheRecordOfARunKeepsNoContext(t *testing.T) {
+	type key struct{}
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		value := new([64]byte)
+		kept := weak.Make(value)
+		ran, err := plainLocker(t, c, c.Addrs()).DoOnce(context.WithValue(t.Context(), key{}, value), job, window, noWork)
+		require.NoError(t, err)
+		require.True(t, ran)
+
+		time.Sleep(window / 2)
+		runtime.GC()
+		require.Nil(t, kept.Value())
+	})
+}
+
 func TestALossThatMayBeOlderThanTheWindowCostsNoRun(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, j := newCluster(t, 1), new(cronJob)
@@ -164,9 +211,8 @@ func TestThePauseForAFirstReplicaCostsNoRun(t *testing.T) {
 	require.NoError(t, l.Do(t.Context(), "other", noWork))
 	_, err = lab.Replica(master)
 	require.NoError(t, err)
-	require.NoError(t, l.Do(t.Context(), "other", noWork))
 
-	ran, err := l.DoOnce(t.Context(), job, window, noWork)
+	ran, err := l.DoOnce(t.Context(), job, window, noWork, redlock.WithMaxWait(5*time.Second))
 	require.NoError(t, err)
 	require.True(t, ran)
 }
@@ -199,6 +245,29 @@ func TestAJobWhoseSlotHasMovedFailsOnlyIfAMasterHasRestarted(t *testing.T) {
 	}
 }
 
+func TestThePauseOfAnotherSlotCostsNoRun(t *testing.T) {
+	t.Parallel()
+	const window = 20 * time.Second
+	c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+	require.NoError(t, err)
+	from, to := c.Shards[0].Master, c.Shards[1].Master
+	moved, unmoved := slots.Tag(0), slots.Tag(16383)
+
+	l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	for _, name := range []string{moved, unmoved} {
+		require.NoError(t, l.Do(t.Context(), name, noWork))
+	}
+	time.Sleep(window + 2*time.Second)
+	require.NoError(t, l.Do(t.Context(), unmoved, noWork))
+
+	require.NoError(t, servers.MoveSlot(0, from, to, 0))
+	require.NoError(t, l.Do(t.Context(), moved, noWork))
+
+	ran, err := l.DoOnce(t.Context(), unmoved, window, noWork)
+	require.NoError(t, err)
+	require.True(t, ran)
+}
+
 // Each caller is a new process, as under cron.
 func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
@@ -213,8 +282,10 @@ func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
 
 		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(_ context.Context, k *redlock.Lock) error {
 			assert.Equal(t, "web1", k.Owner())
-			time.Sleep(window - time.Millisecond)
+			time.Sleep(window - time.Second)
 			assert.Zero(t, warnings())
+			time.Sleep(time.Second - 20*time.Millisecond)
+			assert.Equal(t, 1, warnings(), "a window that equals the interval")
 			for range 3 {
 				time.Sleep(window)
 				assert.Equal(t, 1, warnings())

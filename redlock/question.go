@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
@@ -18,30 +19,39 @@ type question struct {
 	call pool.Call
 }
 
-// ask sends the questions. The function that it returns waits for their results, which the node timeout
-// bounds. Those that are missing when ctx ends or the Locker is closed have an error.
-func (l *Locker) ask(questions []question) func(ctx context.Context) []pool.Result {
-	replies := make([]chan pool.Result, len(questions))
+// ask sends the questions. It returns their indexes and results as they come, which the node timeout
+// bounds. The rest is left out when ctx ends or the Locker is closed.
+func (l *Locker) ask(ctx context.Context, questions ...question) iter.Seq2[int, pool.Result] {
+	type reply struct {
+		index  int
+		result pool.Result
+	}
+	replies := make(chan reply, len(questions))
 	for i, q := range questions {
-		replies[i] = make(chan pool.Result, 1)
 		q.call.Began = l.now()
-		q.call.To = pool.ReceiverFunc(func(_ int, r pool.Result) { replies[i] <- r })
+		q.call.To = pool.ReceiverFunc(func(_ int, r pool.Result) { replies <- reply{i, r} })
 		q.to.Start(q.call)
 	}
 
-	return func(ctx context.Context) []pool.Result {
-		results := make([]pool.Result, len(replies))
-		for i, reply := range replies {
+	return func(yield func(int, pool.Result) bool) {
+		for range questions {
 			select {
-			case results[i] = <-reply:
+			case r := <-replies:
+				if !yield(r.index, r.result) {
+					return
+				}
 			case <-ctx.Done():
-				results[i].Err = ctx.Err()
+				return
 			case <-l.ops.Closing.Done():
-				results[i].Err = ErrClosed
+				return
 			}
 		}
-		return results
 	}
+}
+
+// keyQuestion asks a node what it has under a key.
+func (l *Locker) keyQuestion(node int, key string) question {
+	return question{l.nodes[node].Route(key), pool.Call{Script: scripts.Peek(key), Node: node}}
 }
 
 // pauseQuestion asks a guarded node whether it would pause a key, if the guard had to cover so long a promise.
@@ -60,7 +70,7 @@ func readPause(r pool.Result) (pauses bool, err error) {
 	return readResumed(r.Reply, 1).Result != lease.Missing, nil
 }
 
-// readKey reads the result of a [scripts.Peek], or of a call with the same reply.
+// readKey reads the result of a [Locker.keyQuestion], or of a call with the same reply.
 func readKey(r pool.Result) (scripts.Inspected, error) {
 	found, err := scripts.ParseInspect(r.Reply)
 	return found, cmp.Or(r.Err, err, found.Err)

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/lease"
@@ -32,27 +33,36 @@ const (
 	sweepUnderWay            // that sweep covers all reasons so far
 )
 
+// sweepReason says which locks a sweep covers, and which nodes must answer for them.
+type sweepReason uint8
+
+const (
+	forReplacement sweepReason = iota // the locks of a former server, and its successor
+	forNews                           // the quiet locks, and any quorum
+)
+
+// A sweeper runs the sweeps for one reason, one after another.
+type sweeper struct {
+	locker *Locker
+	reason sweepReason
+
+	mu    sync.Mutex // mu guards state. No other mutex is taken under it but that of a gate.
+	state sweepState
+}
+
+// sweepable is a [Lock] or a [runRecord].
+type sweepable interface {
+	// sweep asks the nodes, or returns nil if that is not needed. The function that it returns waits for them,
+	// and reports whether they have told enough.
+	sweep(sweepReason) func() bool
+}
+
 // serverReplaced asks for a sweep. It does not block, because nodes call it on their own goroutines.
 func (c *checker) serverReplaced() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.replacedAt = c.locker.now()
-	c.wantSweepLocked()
-}
-
-// doubt asks for a sweep of all quiet locks.
-func (c *checker) doubt() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.doubts = true
-	c.wantSweepLocked()
-}
-
-func (c *checker) wantSweepLocked() {
-	if c.sweep == noSweep && c.locker.ops.Enter() {
-		go c.keepSweeping()
-	}
-	c.sweep = sweepWanted
+	c.mu.Unlock()
+	c.afterReplacement.want()
 }
 
 // replacedSince reports whether the server of any node has been replaced at that time or later.
@@ -62,38 +72,53 @@ func (c *checker) replacedSince(t time.Duration) bool {
 	return c.replacedAt >= t
 }
 
-// takeSweep returns the state and the field doubts, and notes that the caller starts a sweep if one is
-// wanted. Otherwise the sweeping ends, unless it is unfinished.
-func (c *checker) takeSweep(unfinished bool) (_ sweepState, doubts bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sweep == sweepWanted {
-		c.sweep = sweepUnderWay
-		return sweepWanted, c.doubts
+// want asks for a sweep.
+func (s *sweeper) want() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == noSweep && s.locker.ops.Enter() {
+		go s.keepSweeping()
+	}
+	s.state = sweepWanted
+}
+
+func (s *sweeper) isIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state == noSweep
+}
+
+// take returns the state, and notes that the caller starts a sweep if one is wanted. Otherwise the
+// sweeping ends, unless it is unfinished.
+func (s *sweeper) take(unfinished bool) sweepState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == sweepWanted {
+		s.state = sweepUnderWay
+		return sweepWanted
 	}
 	if !unfinished {
-		c.sweep, c.doubts = noSweep, false
+		s.state = noSweep
 	}
-	return c.sweep, c.doubts
+	return s.state
 }
 
 // keepSweeping sweeps until no lock is left, or the Locker is closed. A sweep runs to its end before
 // the next begins, so that a flapping node cannot keep the last locks from being checked.
-func (c *checker) keepSweeping() {
-	defer c.locker.ops.Done()
-	var left []*Lock
-	for pause := time.Duration(0); c.sleep(pause); {
-		state, doubts := c.takeSweep(len(left) > 0)
-		switch state {
+func (s *sweeper) keepSweeping() {
+	defer s.locker.ops.Done()
+	var left []sweepable
+	for pause := time.Duration(0); s.locker.checker.sleep(pause); {
+		switch s.take(len(left) > 0) {
 		case noSweep:
 			return
 		case sweepWanted:
-			left, pause = c.locker.heldLocks(), 0
+			left, pause = s.candidates(), 0
 		case sweepUnderWay:
 		}
 
 		before := len(left)
-		left = c.sweepOnce(left, doubts)
+		left = s.sweepOnce(left)
 		switch {
 		case len(left) == 0:
 			pause = 0
@@ -105,31 +130,46 @@ func (c *checker) keepSweeping() {
 	}
 }
 
-// heldLocks returns the quiet locks and all others. Those are renewed, and so have a timer for their deadline.
-func (l *Locker) heldLocks() []*Lock {
-	quiet, _ := l.lookout.locks(l.now())
-	return append(slices.DeleteFunc(l.timers.deadlines.Items(), (*Lock).isQuiet), quiet...)
+// candidates returns what a sweep may cover. The records come last, because they wait for every node.
+func (s *sweeper) candidates() (all []sweepable) {
+	locks, records := s.locker.lookout.needy()
+	if s.reason == forReplacement { // The other locks are renewed, and so have a timer for their deadline.
+		locks = append(slices.DeleteFunc(s.locker.timers.deadlines.Items(), (*Lock).isQuiet), locks...)
+	}
+
+	for _, k := range locks {
+		all = append(all, k)
+	}
+	for _, r := range records {
+		all = append(all, r)
+	}
+	return all
 }
 
 // sweepOnce checks those of the locks that need it, a batch at a time. It returns the ones for which
 // the nodes have not said yet whether they have the keys. After a batch of only such locks it returns
 // early, with those at the end.
-func (c *checker) sweepOnce(locks []*Lock, doubts bool) (open []*Lock) {
-	l := c.locker
+func (s *sweeper) sweepOnce(locks []sweepable) (open []sweepable) {
+	type sweeping struct {
+		lock     sweepable
+		answered func() bool
+	}
+
+	l := s.locker
 	end := l.now() + sweepTime
 	for size := minSweepBatch; len(locks) > 0 && !l.isClosed(); {
 		began := l.now()
 		var batch []sweeping
 		for ; len(locks) > 0 && len(batch) < size; locks = locks[1:] {
-			if answered := locks[0].sweep(doubts); answered != nil {
+			if answered := locks[0].sweep(s.reason); answered != nil {
 				batch = append(batch, sweeping{locks[0], answered})
 			}
 		}
 
 		before := len(open)
-		for _, s := range batch {
-			if !s.answered() {
-				open = append(open, s.lock)
+		for _, part := range batch {
+			if !part.answered() {
+				open = append(open, part.lock)
 			}
 		}
 		if len(open)-before == len(batch) {
@@ -143,40 +183,36 @@ func (c *checker) sweepOnce(locks []*Lock, doubts bool) (open []*Lock) {
 	return open
 }
 
-// sweeping is the part of one lock in a sweep.
-type sweeping struct {
-	lock     *Lock
-	answered func() bool // answered waits for the check, and reports whether the nodes have told enough.
-}
-
-// sweep checks the lock, if that is needed and the nodes are ready. It returns [sweeping.answered], or
-// nil if the lock needs no check.
-func (k *Lock) sweep(doubts bool) func() bool {
-	doubts = doubts && k.isQuiet()
-
+// sweep checks the lock, if that is needed and the nodes are ready.
+func (k *Lock) sweep(reason sweepReason) func() bool {
 	k.mu.Lock()
 	now := k.readLocked()
 	// A step would report the end of a lock that was left to expire.
 	if !k.held || now >= k.deadlineLocked() {
-		keptUntil := k.run.keptUntil
 		k.mu.Unlock()
-		return k.sweepRecord(keptUntil - now)
+		return nil
 	}
 	defer k.settleAndUnlock(now)
 
-	var replaced lease.Set
-	if k.lease.Guarded || k.isWatchedLocked() {
-		replaced = k.replacedNodesLocked() | k.unaskedNodesLocked()
-	}
-	if replaced == 0 && !doubts {
-		return nil
+	ready := k.readyNodesLocked()
+	isEnough, isWorthAsking := k.lease.Lists.Quorum, k.lease.Lists.Quorum(ready)
+	if reason == forReplacement {
+		replaced := k.replacedNodesLocked() | k.unaskedNodesLocked()
+		if replaced == 0 || (!k.lease.Guarded && !k.isWatchedLocked()) {
+			return nil
+		}
+		isEnough, isWorthAsking = func(told lease.Set) bool { return replaced&^told == 0 }, replaced&ready != 0
 	}
 
 	var check *request
-	if ready := k.readyNodesLocked(); replaced&ready != 0 || (doubts && k.lease.Lists.Quorum(ready)) {
+	if isWorthAsking {
 		check = k.checkLocked(now, ready)
 	}
-	return func() bool { return check != nil && check.hasTold(replaced, doubts) }
+	if check == nil {
+		return func() bool { return false }
+	}
+	check.quorumSuffices = reason == forNews
+	return func() bool { return check.hasTold(isEnough) }
 }
 
 // replacedNodesLocked returns the nodes whose server is not known to be the one that has promised
@@ -194,17 +230,12 @@ func (k *Lock) replacedNodesLocked() (replaced lease.Set) {
 	return replaced
 }
 
-// hasTold waits for a check, and reports whether these nodes have granted or refused it. With byQuorum, a
-// quorum must have done so too.
-func (r *request) hasTold(nodes lease.Set, byQuorum bool) bool {
+// hasTold waits for a check, and reports whether enough nodes have granted or refused it.
+func (r *request) hasTold(isEnough func(lease.Set) bool) bool {
 	k := r.lock
 	r.awaitRest(context.Background(), k.locker.config.Node.Timeout)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.held {
-		return k.run.keptUntil == 0 // A lock that has ended needs no answer, but the record of its run does.
-	}
-	told := r.votedLocked(VoteGranted) | r.votedLocked(VoteRefused)
-	return nodes&^told == 0 && (!byQuorum || k.lease.Lists.Quorum(told))
+	return !k.held || isEnough(r.votedLocked(VoteGranted)|r.votedLocked(VoteRefused))
 }

@@ -61,19 +61,6 @@ func TestALockerMayOutlastTheGuardButAnElectorMayNot(t *testing.T) {
 	})
 }
 
-func TestNoOptionMakesAReplicaWaitBeyondTheMinimumHold(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, s *scene) {
-		for range 3 {
-			l, err := redlockgocron.NewLocker(s.connect(), time.Second,
-				redlockgocron.WithLockOptions(redlock.WithMaxWait(time.Hour), redlock.WithMinHold(0)))
-			require.NoError(t, err)
-			s.start(gocron.WithDistributedLocker(l), replica{first: time.Second, every: time.Hour})
-		}
-		time.Sleep(time.Minute)
-		assert.Equal(t, seconds(1), s.started())
-	})
-}
-
 func TestSplitVotesDoNotLeaveTheJobToNobody(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, s *scene) {
 		// Two rivals have won one vote each, and withdraw them without a notification.

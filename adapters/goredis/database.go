@@ -17,14 +17,17 @@ import (
 // inDatabaseOf returns a dialer that fails if the client's OnConnect selects another database than its option DB.
 // The Locker would not exclude the locks that the program takes through that client.
 //
-// Only the server can tell what the hook has done, so the first dial asks it through the client. A server that refuses
-// CLIENT INFO leaves the mistake unnoticed.
-func inDatabaseOf(client redis.UniversalClient, database int, dial pool.DialFunc) pool.DialFunc {
+// Only the server can tell what the hook has done, so the first dial asks it through a twin of the client, whose own pool
+// may be busy. A server that refuses CLIENT INFO leaves the mistake unnoticed.
+func inDatabaseOf(newTwin func() *redis.Client, database int, dial pool.DialFunc) pool.DialFunc {
 	var agrees atomic.Bool
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if !agrees.Load() {
-			info, err := client.Do(ctx, "CLIENT", "INFO").Text()
-			if _, refused := errors.AsType[redis.Error](err); err != nil && !refused && !errors.Is(err, redis.ErrClosed) {
+			twin := newTwin()
+			info, err := twin.Do(ctx, "CLIENT", "INFO").Text()
+			_ = twin.Close() // The answer stands in any case.
+
+			if _, refused := errors.AsType[redis.Error](err); err != nil && !refused {
 				return nil, err
 			}
 			if differs(info, "db=", strconv.Itoa(database)) {
@@ -33,5 +36,27 @@ func inDatabaseOf(client redis.UniversalClient, database int, dial pool.DialFunc
 			agrees.Store(true)
 		}
 		return dial(ctx, network, addr)
+	}
+}
+
+// twinOf returns what makes a client that connects as one with these options does.
+func twinOf(o *redis.Options) func() *redis.Client {
+	return func() *redis.Client {
+		return redis.NewClient(&redis.Options{
+			Network: o.Network, Addr: o.Addr, Dialer: o.Dialer, Protocol: o.Protocol, DB: o.DB, OnConnect: o.OnConnect,
+			Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
+			CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
+			MaxRetries: -1, DialerRetries: 1, ContextTimeoutEnabled: true,
+		})
+	}
+}
+
+// failoverTwinOf is [twinOf] for a client behind Sentinels.
+func failoverTwinOf(o *redis.FailoverOptions) func() *redis.Client {
+	return func() *redis.Client {
+		twin := *o
+		twin.RouteByLatency, twin.RouteRandomly, twin.MinIdleConns = false, false, 0
+		twin.MaxRetries, twin.ContextTimeoutEnabled = -1, true
+		return redis.NewFailoverClient(&twin)
 	}
 }

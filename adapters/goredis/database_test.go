@@ -22,10 +22,14 @@ func TestAClientWhoseHookSelectsAnotherDatabaseIsRefused(t *testing.T) {
 
 	lockIn := func(database int) error {
 		client := redis.NewClient(&redis.Options{
-			Addr: server.Addr(), DB: database,
+			Addr: server.Addr(), DB: database, PoolSize: 1,
 			OnConnect: func(ctx context.Context, c *redis.Conn) error { return c.Select(ctx, 1).Err() },
 		})
 		defer client.Close()
+		onlyConnection := client.Conn()
+		require.NoError(t, onlyConnection.Ping(t.Context()).Err())
+		defer onlyConnection.Close()
+
 		l, err := goredis.New([]*redis.Client{client}, redlock.WithoutGuard(), redlock.WithNodeTimeout(time.Minute))
 		require.NoError(t, err)
 		defer l.Close()

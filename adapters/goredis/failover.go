@@ -27,7 +27,7 @@ import (
 // As in go-redis, TLSConfig applies to the master and the Sentinels, unless there is a Dialer.
 // [New] and [Node] refuse options that cannot work for locks, such as ReplicaOnly.
 //
-// The client is yours to use and to close; the Locker uses it only to check an OnConnect. With RouteByLatency
+// The client is yours to use and to close; the Locker sends nothing through it. With RouteByLatency
 // or RouteRandomly it is that of [redis.NewFailoverClusterClient], and locks still go to the master.
 // It is no *redis.Client, so a program that needs one makes that of the same options.
 // NewFailoverClient panics if options is nil.

@@ -149,6 +149,7 @@ func TestRunHasStatusesOfItsOwn(t *testing.T) {
 		{"run --ttl 10s --grace 6s job -- true", 196, "--grace 6s: want 0 to half of --ttl 10s"},
 		{"run --max-hold 1s --grace 2s job -- true", 196, "--grace 2s: want less than --max-hold 1s"},
 		{"run --min-hold 2s --max-hold 1s job -- true", 196, "--min-hold 2s"},
+		{"run --try --outage-tolerance 9s job -- true", 196, "leave out --outage-tolerance"},
 		{"run --try --wait 1s job -- true", 196, "give either --try, or --wait"},
 		{"run --wait -1s job -- true", 196, "--wait -1s: want 0 or more"},
 		{"run -E 256 job -- true", 196, "--conflict-exit-code 256: want 0 to 255"},

@@ -10,9 +10,9 @@ const promotion = "promotion"
 // AfterPromotion returns a call under the guard whose pause is longer on the promoted successor of the master with
 // a replication id. If the id is empty, it is longer on any server. It must follow [Call.OrID].
 //
-// A call that needs a pause keeps the usual one, because it relies on the shortest that a rival can have.
+// A lock that needs a pause keeps the usual one, because it relies on the shortest that a rival can have.
 func (c *Call) AfterPromotion(longer time.Duration, of string) *Call {
-	if c.Script == nil || !c.Script.isGuard || c.NeedsPause() {
+	if c.Script == nil || !c.Script.isGuard || (c.NeedsPause() && !c.anyPause) {
 		return c
 	}
 

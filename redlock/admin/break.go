@@ -29,8 +29,11 @@ var (
 // fails or forgets the tombstone meanwhile, the wait begins again. When Break returns nil, no holder that can reach
 // the nodes still has a valid lock, and none restores it. If ctx ends first, the tombstone expires by itself.
 //
+// Break also waits out a pause of the guard, even if the lock looks free: a holder may be about to restore its key. If
+// one does that the status has not shown, Break returns [redlock.ErrTaken]: inspect and break again.
+//
 // Break cannot stop work that ignores the end of its lock. Nor can it tell a dead holder from one that is cut off from
-// the nodes, which relies on its lock until that expires. That matters only with a TTL above 10 s.
+// a node, which relies on its lock until that expires. That matters only with a TTL above 10 s.
 //
 // If the status shows no holder with a quorum, Break removes all tokens that it shows. One of them may be that of a new
 // holder, whose attempt was under way. So Break first waits for a node timeout, and looks again. If one of them is on
@@ -43,7 +46,7 @@ var (
 // Break deletes no other data. It returns [ErrNoTTL] for a key without a TTL, and [ErrForeign] for a value
 // that is not certainly a token of this library, as [Admin.List] explains. [Admin.BreakForeign] deletes the latter.
 //
-// Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, and then leaves the tombstone to expire. It returns
+// Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, or after a minute of pauses, and then leaves the tombstone to expire. It returns
 // [redlock.ErrTaken] if the holder keeps restoring its keys for a minute, and [redlock.ErrConfig] for a status without
 // tokens, or of other nodes. Keys on nodes that do not reply end with their TTL.
 // With [redlock.WithPrevious], Break acts on both lists, and a majority of each must confirm.
@@ -129,8 +132,5 @@ func (a *Admin) breakLock(ctx context.Context, s *Status, foreign bool) error {
 		}
 	}
 
-	if len(holders) == 0 {
-		return nil
-	}
 	return a.newBurial(key, s, holders).run(ctx)
 }

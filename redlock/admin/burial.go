@@ -18,9 +18,11 @@ import (
 const (
 	// buryEvery is how often a break looks at its tombstone.
 	buryEvery = 250 * time.Millisecond
+	// Once in thoroughEvery such rounds, it also posts its notices, and looks for pauses.
+	thoroughEvery = 4
 	// tombstoneTTL keeps others out for long enough even if the break is interrupted.
 	tombstoneTTL = connpolicy.BreakWait + 2*time.Second
-	// longestBurial outlasts the longest default pause, during which a reader restores its key, and then one wait.
+	// longestBurial outlasts the longest default pause, and then one wait.
 	longestBurial = time.Minute
 )
 
@@ -32,8 +34,10 @@ type burial struct {
 
 	tokens []string
 	shared bool // Some of the tokens are those of readers.
+	isFree bool // The status shows no key, so there are only pauses to wait for.
 
 	graves [lease.MaxNodes]grave
+	pauses [lease.MaxNodes]pauseState
 }
 
 // A grave is the state of a burial on one node.
@@ -45,38 +49,50 @@ type grave struct {
 }
 
 func (a *Admin) newBurial(key string, s *Status, holders map[string]holding) *burial {
-	b := &burial{admin: a, key: key, status: s}
+	b := &burial{admin: a, key: key, status: s, tokens: s.tokensOf(holders), isFree: len(holders) == 0}
 	for value := range holders {
-		if !scripts.IsShared(value) {
-			b.tokens = append(b.tokens, value)
-			continue
-		}
-
-		b.shared = true
-		for _, r := range s.Readers {
-			b.tokens = append(b.tokens, r.token.Reveal())
-		}
+		b.shared = b.shared || scripts.IsShared(value)
 	}
 
-	// The tombstone of an interrupted break is no holder's token, and must not begin the wait again and again.
-	b.tokens = slices.DeleteFunc(b.tokens, func(value string) bool { return value == scripts.Tombstone })
+	for i := range s.Nodes {
+		if b.isFree && s.Nodes[i].Err == nil {
+			b.graves[i].settledAt = 1
+		}
+	}
 	return b
 }
 
 // run buries the tokens, waits, and frees the lock.
 func (b *burial) run(ctx context.Context) error {
-	locker, name := b.admin.locker, b.status.Name
-	for giveUpAt := locker.Clock.Elapsed() + longestBurial; ; {
-		if err := b.bury(ctx); err != nil {
+	locker := b.admin.locker
+	for round, giveUpAt := 0, locker.Clock.Elapsed()+longestBurial; ; round++ {
+		isThorough := round%thoroughEvery == 0
+		if err := b.bury(ctx, isThorough); err != nil {
 			return err
 		}
 
 		now := locker.Clock.Elapsed()
-		if locker.Lists.Quorum(b.settled(now)) {
-			return b.finish(ctx)
+		if isThorough || locker.Lists.Quorum(b.settled(now)) {
+			b.notePauses(ctx)
 		}
-		if now >= giveUpAt {
-			return errtext.Wrap(redlock.ErrTaken, "cannot break %q: its holder keeps restoring its keys, or the nodes keep failing", name)
+		if err := b.admin.ended(ctx, "break", b.status.Name); err != nil { // It has cut the reading short.
+			return err
+		}
+
+		isPaused := !locker.Lists.Quorum(b.replying() &^ b.pausing())
+		if isPaused {
+			if err := b.requireNoReturn(ctx); err != nil {
+				return err
+			}
+		}
+
+		switch {
+		case locker.Lists.Quorum(b.settled(now)):
+			return b.finish(ctx)
+		case now >= giveUpAt && isPaused:
+			return errtext.Wrap(redlock.ErrNoQuorum, "cannot finish breaking %q while the guard pauses; break it again when that is over", b.status.Name)
+		case now >= giveUpAt:
+			return errtext.Wrap(redlock.ErrTaken, "cannot break %q: its holder keeps restoring its keys, or the nodes keep failing", b.status.Name)
 		}
 
 		select {
@@ -87,10 +103,44 @@ func (b *burial) run(ctx context.Context) error {
 	}
 }
 
-// bury replaces the tokens wherever they are, and tells all holders to check their locks. It returns an error
-// unless a quorum confirms that.
-func (b *burial) bury(ctx context.Context) error {
+// post tells holders to check their locks. Each reads the notice for its own key prefix, which
+// may be longer than the Admin's: an operator can give the whole key as the name.
+func (b *burial) post(ctx context.Context) error {
+	a := b.admin
+
+	var requests []request
+	for end := len(a.locker.KeyPrefix); end < len(b.key); end++ {
+		for i := range a.locker.Nodes {
+			call := scripts.PostNotice(a.locker.KeyAt(i, b.key[:end]), tombstoneTTL)
+			requests = append(requests, request{a.locker.AsListed(i).Route(call.Key), call})
+		}
+	}
+	results, err := a.send(ctx, requests, "break", b.status.Name)
+	if err != nil {
+		return err
+	}
+
+	// Any other failure keeps holders from reading the notice too, and they then check their locks.
+	forbidden := make([]error, len(a.locker.Nodes))
+	for i := range forbidden {
+		if refusal.Of(results[i].Err) == refusal.Forbidden {
+			forbidden[i] = results[i].Err
+		}
+	}
+	return a.requireQuorum(forbidden, "break", b.status.Name)
+}
+
+// bury replaces the tokens wherever they are. It returns an error unless a quorum confirms that.
+func (b *burial) bury(ctx context.Context, withNotices bool) error {
 	a, s := b.admin, b.status
+	if b.isFree {
+		return nil
+	}
+	if withNotices {
+		if err := b.post(ctx); err != nil {
+			return err
+		}
+	}
 
 	var requests []request
 	for i, n := range a.locker.Nodes {
@@ -98,8 +148,7 @@ func (b *burial) bury(ctx context.Context) error {
 		if s.Nodes[i].gaps.unlisted {
 			tokens = append(slices.Clip(tokens), scripts.UnlistedReaders)
 		}
-		route, notice := a.locker.RouteOfOwn(i, func(prefix string) *scripts.Call { return scripts.PostNotice(prefix, tombstoneTTL) })
-		requests = append(requests, request{n.Route(b.key), scripts.Bury(b.key, b.shared, tokens, tombstoneTTL)}, request{route, notice})
+		requests = append(requests, request{n.Route(b.key), scripts.Bury(b.key, b.shared, tokens, tombstoneTTL)})
 	}
 	results, err := a.send(ctx, requests, "break", s.Name)
 	if err != nil {
@@ -108,7 +157,7 @@ func (b *burial) bury(ctx context.Context) error {
 
 	now, failed := a.locker.Clock.Elapsed(), make([]error, len(s.Nodes))
 	for i := range failed {
-		failed[i] = b.graves[i].note(now, results[2*i], results[2*i+1])
+		failed[i] = b.graves[i].note(now, results[i])
 		if b.shared && s.Nodes[i].gaps.unreadable {
 			failed[i] = errReadersUnreadable
 		}
@@ -124,17 +173,14 @@ func (b *burial) bury(ctx context.Context) error {
 	return err
 }
 
-// note takes a node's results, and returns why they do not confirm the burial, or nil.
-func (g *grave) note(now time.Duration, buried, notice pool.Result) error {
+// note takes a node's result, and returns why it does not confirm the burial, or nil.
+func (g *grave) note(now time.Duration, buried pool.Result) error {
 	found, left, err := scripts.ParseBury(buried.Reply)
 	switch err = cmp.Or(buried.Err, err); {
 	case err != nil:
 		return err
 	case found == scripts.NoTTL:
 		return ErrNoTTL
-	case refusal.Of(notice.Err) == refusal.Forbidden:
-		// Any other failure keeps holders from reading the notice too, and they then check their locks.
-		return notice.Err
 	}
 
 	isWatched := g.settledAt != 0
@@ -158,12 +204,26 @@ func (b *burial) settled(now time.Duration) (nodes lease.Set) {
 			nodes |= 1 << i
 		}
 	}
+	return nodes &^ b.pausing()
+}
+
+// replying returns the nodes that have replied in the latest round.
+func (b *burial) replying() (nodes lease.Set) {
+	for i, g := range b.graves {
+		if g.settledAt != 0 {
+			nodes |= 1 << i
+		}
+	}
 	return nodes
 }
 
 // finish removes the tombstone, and wakes the next waiter.
 func (b *burial) finish(ctx context.Context) error {
 	a, s := b.admin, b.status
+	if b.isFree {
+		return nil
+	}
+
 	calls := []*scripts.Call{scripts.Release([]string{b.key}, scripts.Tombstone, 0).CallingNext(time.Millisecond)}
 	if b.shared {
 		calls = slices.Insert(calls, 0, scripts.ReleaseShare(b.key, scripts.Tombstone))

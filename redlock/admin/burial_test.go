@@ -18,11 +18,11 @@ import (
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-// This file breaks the locks of living holders. No Locker has an option.
+// This file breaks the locks of living holders.
 
-func plainLocker(t *testing.T, c *redlocktest.Cluster) client {
+func plainLocker(t *testing.T, c *redlocktest.Cluster, opts ...redlock.Option) client {
 	t.Helper()
-	l, err := redlock.New(c.Addrs(), redlock.WithDialer(c.Dial))
+	l, err := redlock.New(c.Addrs(), append(opts, redlock.WithDialer(c.Dial))...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	return client{l, admin.Of(l)}
@@ -156,6 +156,98 @@ func TestABreakWaitsNoLongerThanTheLockWouldHaveLasted(t *testing.T) {
 		l := plainLocker(t, c)
 		acquired(t, l, job, redlock.WithTTL(2*time.Second))
 		assert.Equal(t, 2*time.Second, took(func() { require.NoError(t, l.Break(t.Context(), inspected(t, l))) }))
+	})
+}
+
+func TestABreakOfAWholeKeyReachesAHolderWithAKeyPrefix(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		k := acquired(t, plainLocker(t, c, redlock.WithKeyPrefix(job[:1])), job[1:], redlock.WithTTL(time.Hour))
+		operator := plainLocker(t, c)
+		require.NoError(t, operator.Break(t.Context(), inspected(t, operator)))
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
+
+func TestANodeThatIsSilentKeepsNoHolderFromLearningOfABreak(t *testing.T) {
+	const locks, broken = 400, 10
+	for name, fault := range map[string]func(*testing.T, *redlocktest.Node, client){
+		"it hangs": func(_ *testing.T, n *redlocktest.Node, _ client) { n.Hang() },
+		"it has restarted, and stops": func(t *testing.T, n *redlocktest.Node, holder client) {
+			n.SetDelay(10 * time.Millisecond)
+			require.NoError(t, n.RestartEmpty())
+			acquired(t, holder, "other")
+			time.Sleep(100 * time.Millisecond)
+			n.Stop()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(parallel(t), func(t *testing.T) {
+				c := newCluster(t, 3)
+				holder := plainLocker(t, c, redlock.WithNodeTimeout(9*time.Second), redlock.WithTTL(time.Hour))
+				held := make([]*redlock.Lock, locks)
+				for i := range held {
+					held[i] = acquired(t, holder, strconv.Itoa(i))
+				}
+				fault(t, c.Node(0), holder)
+
+				var operators sync.WaitGroup
+				operator := plainLocker(t, c)
+				for _, k := range held[locks-broken:] {
+					operators.Go(func() {
+						s, err := operator.Inspect(t.Context(), k.Name())
+						if assert.NoError(t, err) && assert.NoError(t, operator.Break(t.Context(), s)) {
+							assert.ErrorIs(t, k.Err(), redlock.ErrLost)
+						}
+					})
+				}
+				operators.Wait()
+			})
+		})
+	}
+}
+
+func TestABreakDoesNotSucceedBesideAHolderThatItCouldNotSee(t *testing.T) {
+	interrupt := func(t *testing.T, operator client) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, operator.Break(ctx, inspected(t, operator)), context.DeadlineExceeded)
+	}
+
+	for kind, opts := range livingHolders {
+		for _, isRepeated := range []bool{false, true} {
+			t.Run(kind+"/"+strconv.FormatBool(isRepeated), func(t *testing.T) {
+				synctest.Test(parallel(t), func(t *testing.T) {
+					c := newCluster(t, 1)
+					k, operator := acquired(t, plainLocker(t, c), job, opts...), plainLocker(t, c)
+					var s *admin.Status
+					if isRepeated {
+						interrupt(t, operator)
+						s = inspected(t, operator)
+					}
+					_, err := dialNode(t, c, 0).Do("FLUSHALL")
+					require.NoError(t, err)
+					if !isRepeated {
+						s = inspected(t, operator)
+					}
+
+					require.ErrorIs(t, operator.Break(t.Context(), s), redlock.ErrTaken)
+					require.NoError(t, operator.Break(t.Context(), inspected(t, operator)))
+					require.ErrorIs(t, k.Err(), redlock.ErrLost)
+				})
+			})
+		}
+	}
+}
+
+// A holder may still renew its lock on the former master.
+func TestABreakOutlastsThePauseOfAPromotedMaster(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		operator := plainLocker(t, c)
+		require.NoError(t, c.Node(0).FailOver())
+		require.NoError(t, operator.Break(t.Context(), inspected(t, operator)))
+		acquired(t, operator, job)
 	})
 }
 

@@ -132,10 +132,13 @@ func NewCall(s Settings, began time.Duration) *Call {
 
 // Woke returns the step after a sleep.
 func (c *Call) Woke(now time.Duration) Step {
-	if c.mayTry(now) {
-		return Step{Do: Try, Until: c.Deadline()}
+	switch {
+	case !c.mayTry(now):
+		return c.finish(now)
+	case c.forgotten: // Others would skip for keys under which nothing runs.
+		return Step{Do: Peek, Thorough: true}
 	}
-	return c.finish(now)
+	return Step{Do: Try, Until: c.Deadline()}
 }
 
 // EarliestRun returns when the earliest run can have begun that this call must not repeat.

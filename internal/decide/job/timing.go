@@ -45,8 +45,12 @@ func (t Timing) PauseRetry() time.Duration {
 const OverlapWarning = "job skipped for an earlier run: that run may hang or have left a process behind; " +
 	"if not, the interval must be longer than the window, and than the job, plus the wait"
 
-// Overlaps reports whether a call has lost its run to one that was due so much earlier, or later.
-func (t Timing) Overlaps(earlier time.Duration) bool { return earlier.Abs() >= t.Window }
+// Overlaps reports whether a call has lost its run to one that was due so much earlier, or later. If the window
+// equals the interval, the scheduler's jitter puts every second call just inside it.
+func (t Timing) Overlaps(earlier time.Duration) bool {
+	jitter := min(t.Window/100, time.Second)
+	return earlier.Abs() >= t.Window-jitter
+}
 
 // Age returns how much earlier than a call a run was due at least, if its token has no date. The run's
 // keys have some TTL left, and the call has taken some time.

@@ -1,0 +1,104 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redquorum/go-redlock/internal/base/errtext"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/onlooker"
+	"github.com/redquorum/go-redlock/internal/scripts"
+	"github.com/redquorum/go-redlock/pool"
+	"github.com/redquorum/go-redlock/redlock"
+)
+
+// What a server shows during a pause of the guard proves nothing: a holder may be about to restore its key, or may
+// still use the former master. So a break outlasts the pause, in which nobody could get the lock anyway.
+
+// forecastTime bounds the wait for one node, so that the tombstone does not expire on the others.
+const forecastTime = tombstoneTTL / 4
+
+// notePauses finds out which of the nodes that reply are in a pause.
+func (b *burial) notePauses(ctx context.Context) {
+	a := b.admin
+	ctx, cancel := context.WithTimeout(ctx, forecastTime)
+	defer cancel()
+
+	var forecasts [lease.MaxNodes]onlooker.Forecast
+	var reading sync.WaitGroup
+	var asked lease.Set // A node can be in both lists.
+	for list := range a.locker.Lists.All {
+		part := onlooker.PartOf(onlooker.Of(a.client), list)
+		for i := range (list & b.replying() &^ asked).All {
+			reading.Go(func() { forecasts[i] = part.Forecast(ctx, a.locker.Nodes[i].Server(b.key)) })
+		}
+		asked |= list
+	}
+	reading.Wait()
+
+	now := a.locker.Clock.Elapsed()
+	for i := range a.locker.Nodes {
+		b.pauses[i].note(now, forecasts[i])
+	}
+}
+
+// pauseState is what a break knows of the guard on one node.
+type pauseState struct {
+	isOn   bool
+	dueFor time.Duration // dueFor is until when a pause counts that no client has begun, or 0 if none is due.
+}
+
+func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
+	switch {
+	case !f.Due:
+		p.dueFor = 0
+	case p.dueFor == 0: // A living holder would begin it within this time.
+		p.dueFor = now + connpolicy.BreakWait
+	}
+	p.isOn = now < p.dueFor || errors.As(f.Refusal, new(*pool.PausedError))
+}
+
+// pausing returns the nodes that were in a pause when they were last read.
+func (b *burial) pausing() (nodes lease.Set) {
+	for i, p := range b.pauses {
+		if p.isOn {
+			nodes |= 1 << i
+		}
+	}
+	return nodes
+}
+
+// requireNoReturn returns an error if a token has turned up that the break does not know. While a quorum
+// grants no locks, it is that of an earlier holder.
+func (b *burial) requireNoReturn(ctx context.Context) error {
+	now, err := b.admin.inspect(ctx, "break", b.status.Name)
+	if err != nil {
+		return err
+	}
+
+	isUnknown := func(token string) bool { return !slices.Contains(b.tokens, token) }
+	if now[0].State == StateHeld && slices.ContainsFunc(now[0].tokensOf(now[0].doomed()), isUnknown) {
+		return errtext.Wrap(redlock.ErrTaken, "a holder has restored its lock, which was not broken; inspect and break it again: by now, %v", now[0])
+	}
+	return nil
+}
+
+// tokensOf returns the tokens of some holders, with those of the readers in place of a shared lock's value.
+func (s *Status) tokensOf(holders map[string]holding) (tokens []string) {
+	for value := range holders {
+		if !scripts.IsShared(value) {
+			tokens = append(tokens, value)
+			continue
+		}
+		for _, r := range s.Readers {
+			tokens = append(tokens, r.token.Reveal())
+		}
+	}
+
+	// The tombstone of an interrupted break is no holder's token, and must not begin the wait again and again.
+	return slices.DeleteFunc(tokens, func(value string) bool { return value == scripts.Tombstone })
+}
