@@ -26,6 +26,8 @@ import (
 //	4  2341c65  escaped side keys
 //	5  338c76c  the guard's term, and marks in tokens
 //	6  071b2e1  queues at every node
+//	7  1fd3824  evictions, and guards on each cluster master
+//	8           the date of a run, and the tombstone of a break
 
 const (
 	storedToken   = "3q2-7wAAAAAAAAAAAAAAAA.ann" // It has neither a checksum nor a mark.

@@ -256,3 +256,22 @@ func TestAKeyIsRestoredSoonAlthoughARenewalWasUnderWay(t *testing.T) {
 		requireHolders(t, c, k, 3)
 	})
 }
+
+// Two of three nodes refuse a renewal, but the first is refilled before the second replies.
+func TestARefillDuringARefusedRenewalKeepsTheLock(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.Node(0).Set(job, "rival", time.Hour)
+		k := acquired(t, newLocker(t, c), job, redlock.WithTTL(time.Minute))
+		synctest.Wait()
+
+		c.Node(0).Delete(job)
+		c.Node(1).Delete(job)
+		c.Node(1).SetReplyDelay(20 * time.Millisecond)
+		err := k.Renew(t.Context())
+
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.Equal(t, 2, requireQuorumError(t, err).Refused)
+		require.NoError(t, k.Err())
+	})
+}

@@ -91,6 +91,21 @@ func TestABadNodeDelaysNoPermit(t *testing.T) {
 	}
 }
 
+func TestAFreePermitOfAFullServerIsNotTaken(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		c := harness.NewCluster(t, 1)
+		for _, taken := range []string{"s/1", "s/2", "s/3"} {
+			harness.Acquired(t, harness.NewLocker(t, c), taken, redlock.WithTTL(time.Hour))
+		}
+		c.Node(0).SetError("OOM command not allowed", "ZADD")
+
+		for range 20 { // The first attempt is for any of the permits.
+			l := harness.NewLocker(t, c)
+			require.NoError(t, semaphore.Do(t.Context(), l, "s", 4, working(0), redlock.WithMaxWait(10*time.Second)))
+		}
+	})
+}
+
 func TestAWaiterThatCanNoLongerSubscribeFindsAFreePermit(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {

@@ -43,11 +43,6 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// In this history, two of three nodes refuse a renewal, but the first is refilled before the second replies.
-func TestARefillDuringARefusedRenewalBreaksNoPromise(t *testing.T) {
-	replayRareEvent(t, 453646413, "refused by most, but not lost")
-}
-
 // In this history, a try gets its second vote only when a rival releases it, after the try's maximum hold.
 func TestATieThatOutlastsTheMaximumHoldBreaksNoPromise(t *testing.T) {
 	replayRareEvent(t, 2953343087, "granted after the maximum hold")
