@@ -164,10 +164,10 @@ func TestACallerThatKnowsOfALossSetsNoKey(t *testing.T) {
 		flushNode(t, c, 0)
 		require.NoError(t, busy.Do(t.Context(), "other", noWork))
 
-		before := c.Node(0).CountOf("SET")
+		before := calls(c)[0]
 		ran, err := j.once(t, busy)
 		requireForgotten(t, ran, err)
-		require.Equal(t, before, c.Node(0).CountOf("SET"))
+		require.Equal(t, before+1, calls(c)[0], "one look, and no attempt")
 	})
 }
 

@@ -118,12 +118,12 @@ func TestABreakWaitsForAHolderThatIsAboutToRestoreItsKey(t *testing.T) {
 	})
 }
 
-// A holder may not have seen the tombstone yet, and would restore its key.
+// A holder may not have seen the tombstone yet, and would restore its key. This operator cannot see the pause.
 func TestTheWaitOfABreakBeginsAgainWhenItsTombstoneVanishes(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)
 		acquired(t, plainLocker(t, c), job, redlock.WithTTL(time.Hour))
-		operator, conn := plainLocker(t, c), dialNode(t, c, 0)
+		operator, conn := plainLocker(t, c, redlock.WithoutGuard()), dialNode(t, c, 0)
 		time.AfterFunc(9*time.Second, func() {
 			_, err := conn.Do("FLUSHALL")
 			assert.NoError(t, err)
