@@ -75,21 +75,19 @@ func (b *burial) run(ctx context.Context) error {
 		if isThorough || locker.Lists.Quorum(b.settled(now)) {
 			b.notePauses(ctx)
 		}
-		if err := b.admin.ended(ctx, "break", b.status.Name); err != nil { // It has cut the reading short.
-			return err
-		}
-
-		isPaused := !locker.Lists.Quorum(b.replying() &^ b.pausing())
-		if isPaused {
+		if b.isPaused() {
 			if err := b.requireNoReturn(ctx); err != nil {
 				return err
 			}
+		}
+		if err := b.admin.ended(ctx, "break", b.status.Name); err != nil { // It may have cut a reading short.
+			return err
 		}
 
 		switch {
 		case locker.Lists.Quorum(b.settled(now)):
 			return b.finish(ctx)
-		case now >= giveUpAt && isPaused:
+		case now >= giveUpAt && b.isPaused():
 			return errtext.Wrap(redlock.ErrNoQuorum, "cannot finish breaking %q while the guard pauses; break it again when that is over", b.status.Name)
 		case now >= giveUpAt:
 			return errtext.Wrap(redlock.ErrTaken, "cannot break %q: its holder keeps restoring its keys, or the nodes keep failing", b.status.Name)

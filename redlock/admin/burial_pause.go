@@ -72,6 +72,9 @@ func (b *burial) pausing() (nodes lease.Set) {
 	return nodes
 }
 
+// isPaused reports whether pauses keep a quorum from granting the lock.
+func (b *burial) isPaused() bool { return !b.admin.locker.Lists.Quorum(b.replying() &^ b.pausing()) }
+
 // requireNoReturn returns an error if a token has turned up that the break does not know. While a quorum
 // grants no locks, it is that of an earlier holder.
 func (b *burial) requireNoReturn(ctx context.Context) error {
@@ -81,10 +84,15 @@ func (b *burial) requireNoReturn(ctx context.Context) error {
 	}
 
 	isUnknown := func(token string) bool { return !slices.Contains(b.tokens, token) }
-	if now[0].State == StateHeld && slices.ContainsFunc(now[0].tokensOf(now[0].doomed()), isUnknown) {
-		return errtext.Wrap(redlock.ErrTaken, "a holder has restored its lock, which was not broken; inspect and break it again: by now, %v", now[0])
+	if now[0].State != StateHeld || !slices.ContainsFunc(now[0].tokensOf(now[0].doomed()), isUnknown) {
+		return nil
 	}
-	return nil
+
+	// If the pause has ended meanwhile, this is a waiter that has had its turn.
+	if b.notePauses(ctx); !b.isPaused() {
+		return nil
+	}
+	return errtext.Wrap(redlock.ErrTaken, "an earlier holder may have restored its lock, which was not broken; by now, %v", now[0])
 }
 
 // tokensOf returns the tokens of some holders, with those of the readers in place of a shared lock's value.

@@ -246,8 +246,17 @@ func TestABreakOutlastsThePauseOfAPromotedMaster(t *testing.T) {
 		c := newCluster(t, 1)
 		operator := plainLocker(t, c)
 		require.NoError(t, c.Node(0).FailOver())
-		require.NoError(t, operator.Break(t.Context(), inspected(t, operator)))
-		acquired(t, operator, job)
+		s, waiter := inspected(t, operator), plainLocker(t, c)
+		var waiting sync.WaitGroup
+		defer waiting.Wait()
+		waiting.Go(func() {
+			_, err := waiter.Acquire(t.Context(), job)
+			assert.NoError(t, err)
+		})
+
+		time.Sleep(100 * time.Millisecond)
+		require.NoError(t, operator.Break(t.Context(), s), "the waiter is no earlier holder")
+		acquired(t, operator, "other")
 	})
 }
 
