@@ -38,6 +38,16 @@ func (c *jobCall) hasLost(server poolhooks.Readiness) bool {
 	return server.LostAfter != 0 && server.LostAfter > c.rules.EarliestRun()
 }
 
+// noteBeforeAttempt tells the rules of the losses that the Locker knows of already.
+func (c *jobCall) noteBeforeAttempt(ctx context.Context) {
+	for node, n := range c.locker.nodes {
+		if c.hasLost(poolhooks.ReadinessOf(n.Server(c.keys[0]), 0)) {
+			c.noteSlot(ctx, node)
+		}
+	}
+	c.noteRestarts()
+}
+
 // noteBeforeRun tells the rules what matters only to a call that has won.
 func (c *jobCall) noteBeforeRun(ctx context.Context) {
 	l := c.locker
@@ -47,11 +57,14 @@ func (c *jobCall) noteBeforeRun(ctx context.Context) {
 		if isGuarded && c.config.Scheduled && l.runs.covers(c.names[0], c.askedAt) {
 			c.rules.MetRun()
 		}
+		c.noteSlot(ctx, node)
+	}
+}
 
-		if !c.config.RisksRepeat() && c.hasYoungSlot(ctx, node) {
-			c.youngSlots |= 1 << node
-			c.noteRestarts()
-		}
+func (c *jobCall) noteSlot(ctx context.Context, node int) {
+	if !c.config.RisksRepeat() && !c.youngSlots.Has(node) && c.hasYoungSlot(ctx, node) {
+		c.youngSlots |= 1 << node
+		c.noteRestarts()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -63,6 +64,7 @@ func TestARunnerThatReachesANewMasterLateRestoresItsRecord(t *testing.T) {
 func TestARunIsRecordedAgainAlthoughItsLockWasLost(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c, j := newCluster(t, 3), new(cronJob)
+		//nolint:contextcheck // The other calls must outlive the job's lock.
 		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(context.Context, *redlock.Lock) error {
 			time.Sleep(time.Second)
 			for node := range 3 {
@@ -171,6 +173,21 @@ func TestACallerThatKnowsOfALossSetsNoKey(t *testing.T) {
 	})
 }
 
+func TestACallerThatKnowsOfALossStillSkipsThroughAnOutage(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		busy := plainLocker(t, c, c.Addrs())
+		require.NoError(t, busy.Do(t.Context(), "other", noWork))
+		j.requireRuns(t, plainLocker(t, c, c.Addrs()), true)
+		flushNode(t, c, 0)
+		require.NoError(t, busy.Do(t.Context(), "other", noWork))
+
+		c.Node(0).Hang()
+		time.AfterFunc(2*time.Second, c.Node(0).Resume)
+		j.requireRuns(t, busy, false)
+	})
+}
+
 func TestTheRecordOfARunKeepsNoContext(t *testing.T) {
 	type key struct{}
 	synctest.Test(parallel(t), func(t *testing.T) {
@@ -266,6 +283,15 @@ func TestThePauseOfAnotherSlotCostsNoRun(t *testing.T) {
 	ran, err := l.DoOnce(t.Context(), unmoved, window, noWork)
 	require.NoError(t, err)
 	require.True(t, ran)
+
+	// The job of the moved slot is refused before it sets a key, for which another caller would skip.
+	_, err = to.Do("CONFIG", "RESETSTAT")
+	require.NoError(t, err)
+	ran, err = l.DoOnce(t.Context(), moved+"job", window, noWork)
+	requireForgotten(t, ran, err)
+	stats, err := redis.String(to.Do("INFO", "commandstats"))
+	require.NoError(t, err)
+	require.NotContains(t, stats, "cmdstat_set:")
 }
 
 // Each caller is a new process, as under cron.
@@ -280,7 +306,7 @@ func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
 			return strings.Count(log.String(), "job skipped for an earlier run")
 		}
 
-		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(_ context.Context, k *redlock.Lock) error {
+		_, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(ctx context.Context, k *redlock.Lock) error {
 			assert.Equal(t, "web1", k.Owner())
 			time.Sleep(window - time.Second)
 			assert.Zero(t, warnings())
@@ -291,7 +317,7 @@ func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
 				assert.Equal(t, 1, warnings())
 			}
 
-			_, err := plainLocker(t, c, c.Addrs()).TryAcquire(t.Context(), job)
+			_, err := plainLocker(t, c, c.Addrs()).TryAcquire(ctx, job)
 			assert.Equal(t, "web1", requireQuorumError(t, err).Owner)
 			return nil
 		}, redlock.WithOwner("web1"))

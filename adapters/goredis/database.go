@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -42,11 +43,16 @@ func inDatabaseOf(newTwin func() *redis.Client, database int, dial pool.DialFunc
 // twinOf returns what makes a client that connects as one with these options does.
 func twinOf(o *redis.Options) func() *redis.Client {
 	return func() *redis.Client {
+		var timeout time.Duration
+		if o.ReadTimeout < 0 || o.WriteTimeout < 0 { // The client sets no deadlines, which its connections may refuse.
+			timeout = -2
+		}
+
 		return redis.NewClient(&redis.Options{
 			Network: o.Network, Addr: o.Addr, Dialer: o.Dialer, Protocol: o.Protocol, DB: o.DB, OnConnect: o.OnConnect,
 			Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
 			CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
-			MaxRetries: -1, DialerRetries: 1, ContextTimeoutEnabled: true,
+			ReadTimeout: timeout, WriteTimeout: timeout, MaxRetries: -1, DialerRetries: 1, ContextTimeoutEnabled: true,
 		})
 	}
 }

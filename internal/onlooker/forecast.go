@@ -57,10 +57,11 @@ func (p Part) Forecast(ctx context.Context, server *pool.Pool) Forecast {
 	}
 	defer func() { _ = r.conn.Close() }() // Nothing more is read from it.
 
-	if err := r.read(); err != nil {
-		if p.Guard == config.DefaultGuard && r.info["run_id"] == "" && info.SaysMiniredis(r.do("HELLO", 2)) {
-			return Forecast{} // It gets no default guard.
-		}
+	err := r.read()
+	if p.Guard == config.DefaultGuard && r.info["run_id"] == "" && info.SaysMiniredis(r.do("HELLO", 2)) {
+		return Forecast{} // It gets no default guard.
+	}
+	if err != nil {
 		r.Refusal = err
 		r.Due = false
 	}

@@ -198,7 +198,7 @@ func (g *grave) note(now time.Duration, buried pool.Result) error {
 // settled returns the nodes on which no holder counts any more.
 func (b *burial) settled(now time.Duration) (nodes lease.Set) {
 	for i, g := range b.graves {
-		if g.settledAt != 0 && now >= g.settledAt {
+		if g.settledAt != 0 && now >= max(g.settledAt, b.pauses[i].dueUntil) {
 			nodes |= 1 << i
 		}
 	}

@@ -48,18 +48,21 @@ func (b *burial) notePauses(ctx context.Context) {
 
 // pauseState is what a break knows of the guard on one node.
 type pauseState struct {
-	isOn   bool
-	dueFor time.Duration // dueFor is until when a pause counts that no client has begun, or 0 if none is due.
+	isOn bool
+
+	// dueUntil is how long the break waits for a client to begin a pause that is due, or 0 if none is. A pause stays
+	// due for ever if the clients have another key prefix, or no guard.
+	dueUntil time.Duration
 }
 
 func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
 	switch {
 	case !f.Due:
-		p.dueFor = 0
-	case p.dueFor == 0: // A living holder would begin it within this time.
-		p.dueFor = now + connpolicy.BreakWait
+		p.dueUntil = 0
+	case p.dueUntil == 0: // A living holder would begin it within this time.
+		p.dueUntil = now + connpolicy.BreakWait
 	}
-	p.isOn = now < p.dueFor || errors.As(f.Refusal, new(*pool.PausedError))
+	p.isOn = errors.As(f.Refusal, new(*pool.PausedError))
 }
 
 // pausing returns the nodes that were in a pause when they were last read.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -141,8 +142,9 @@ func TestTwoBreaksAtOnceBothWaitForTheHolder(t *testing.T) {
 			operator := plainLocker(t, c)
 			s := inspected(t, operator)
 			operators.Go(func() {
-				assert.NoError(t, operator.Break(t.Context(), s))
-				assert.ErrorIs(t, k.Err(), redlock.ErrLost)
+				if assert.NoError(t, operator.Break(t.Context(), s)) {
+					assert.ErrorIs(t, k.Err(), redlock.ErrLost)
+				}
 			})
 			time.Sleep(time.Second)
 		}
@@ -240,6 +242,22 @@ func TestABreakDoesNotSucceedBesideAHolderThatItCouldNotSee(t *testing.T) {
 	}
 }
 
+// No client writes a marker for the operator's key prefix, so a pause seems due.
+func TestABreakTakesNoSuccessorForAHolderThatHasReturned(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		operator, err := admin.New(c.Addrs(), redlock.WithDialer(c.Dial), redlock.WithKeyPrefix(job[:1]))
+		require.NoError(t, err)
+		defer operator.Close()
+		s, err := operator.Inspect(t.Context(), job[1:])
+		require.NoError(t, err)
+
+		successor := acquired(t, plainLocker(t, c, redlock.WithoutGuard()), job, redlock.WithTTL(time.Hour))
+		require.NoError(t, operator.Break(t.Context(), s))
+		require.NoError(t, successor.Renew(t.Context()))
+	})
+}
+
 // A holder may still renew its lock on the former master.
 func TestABreakOutlastsThePauseOfAPromotedMaster(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
@@ -266,4 +284,18 @@ func dialNode(t *testing.T, c *redlocktest.Cluster, node int) redis.Conn {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() }) // A restart may have closed it.
 	return conn
+}
+
+func TestABreakWaitsForNoPauseOnMiniredis(t *testing.T) {
+	t.Parallel()
+	s := miniredis.RunT(t)
+	t.Cleanup(s.Server().Close) // miniredis panics at an INFO that it reads during its own Close.
+	l, err := redlock.New([]string{s.Addr()}, redlock.WithNodeTimeout(time.Minute))
+	require.NoError(t, err)
+	defer l.Close()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
+	defer cancel()
+	operator := client{l, admin.Of(l)}
+	require.NoError(t, operator.Break(ctx, inspected(t, operator)))
 }

@@ -222,6 +222,8 @@ func (c *Call) Looked(now time.Duration, look Look, traces []Trace) Step {
 		if c.isRun(now, look, look.Keys[holder], c.doubt(look, traces)) {
 			return Step{Do: Skip}
 		}
+	case c.forgotten && look.hidesHolder(): // The silent nodes may yet show the run.
+		c.why = Forgotten
 	case c.forgotten:
 		return Step{Do: Fail, Why: Forgotten}
 	case c.last.Failure == Refused:

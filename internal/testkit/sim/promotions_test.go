@@ -164,7 +164,7 @@ func TestThePauseCoversClocksAtTheirLimit(t *testing.T) {
 				proof, err := holder.TryAcquire(t.Context(), "last proof", harness.RenewedOnRequest)
 				require.NoError(t, err)
 				go func() { _ = proof.Release(t.Context()) }() // A held lock would cause proofs of its own.
-				time.Sleep(1170 * time.Millisecond) // 0.98 s by its clock
+				time.Sleep(1170 * time.Millisecond)            // 0.98 s by its clock
 				began := time.Now()
 				last, err := holder.TryAcquire(t.Context(), "a", harness.RenewedOnRequest)
 				require.NoError(t, err)
