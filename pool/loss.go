@@ -16,6 +16,7 @@ type losses struct {
 	grantedAt time.Duration
 	tenure    connpolicy.Tenure
 	history   string
+	epoch     uint64
 
 	paused  bool // A pause has begun since that grant.
 	evicted bool // An eviction is among its causes.
@@ -27,9 +28,9 @@ type losses struct {
 }
 
 // granted notes that the server has granted a lock, for a call that was sent at some time.
-func (s *losses) granted(server *dial.Server, sentAt time.Duration) {
+func (s *losses) granted(server *dial.Server, epoch uint64, sentAt time.Duration) {
 	s.outdated = nil
-	*s = losses{grantedAt: max(sentAt, 1), tenure: server.Tenure(), history: server.History(), earlier: s.after(server)}
+	*s = losses{grantedAt: max(sentAt, 1), tenure: server.Tenure(), history: server.History(), epoch: epoch, earlier: s.after(server, epoch)}
 }
 
 // notePause takes a pause that began at some time. An old one can still refuse a call with a long TTL.
@@ -45,9 +46,10 @@ func (s *losses) notePause(began time.Duration, evicted bool, outdated *dial.Ser
 }
 
 // after returns a time after which keys may have been lost, or 0 if the pool knows of none.
-func (s *losses) after(server *dial.Server) time.Duration {
-	// A first replica or a backup gives a master a new replication id. That begins a pause, but loses nothing.
-	mayBeRenamed := server == s.outdated || server.History() != s.history
+func (s *losses) after(server *dial.Server, epoch uint64) time.Duration {
+	// A first replica or a backup gives a master a new replication id, and a slot that arrives can raise its epoch. Either
+	// begins a pause, but loses nothing.
+	mayBeRenamed := server == s.outdated || server.History() != s.history || epoch != s.epoch
 	if server.Tenure() != s.tenure || s.evicted || (s.paused && !mayBeRenamed) {
 		return s.grantedAt
 	}

@@ -24,7 +24,7 @@ func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
 	}
 
 	if l := p.link; l != nil && p.guarded() && !l.Server.Exempt() {
-		r.Guarded, r.LostAfter = true, p.losses.after(l.latest.Load())
+		r.Guarded, r.LostAfter = true, p.losses.after(l.latest.Load(), p.policy.Epoch())
 	}
 
 	if last := p.pause.refused; last != nil {

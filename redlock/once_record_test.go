@@ -294,6 +294,26 @@ func TestThePauseOfAnotherSlotCostsNoRun(t *testing.T) {
 	require.NotContains(t, stats, "cmdstat_set:")
 }
 
+// The receiver's epoch rises, so all of its slots pause.
+func TestANewEpochCostsNoRun(t *testing.T) {
+	t.Parallel()
+	const window = 20 * time.Second
+	c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+	require.NoError(t, err)
+	from, to, unmoved := c.Shards[1].Master, c.Shards[0].Master, slots.Tag(0)
+
+	l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	require.NoError(t, l.Do(t.Context(), unmoved, noWork))
+	time.Sleep(window + 2*time.Second)
+	require.NoError(t, l.Do(t.Context(), unmoved, noWork))
+
+	require.NoError(t, servers.MoveSlot(16383, from, to, 0))
+	time.Sleep(3 * time.Second) // The next proof shows the epoch.
+	ran, err := l.DoOnce(t.Context(), unmoved, window, noWork, redlock.WithMaxWait(5*time.Second))
+	require.NoError(t, err)
+	require.True(t, ran)
+}
+
 // Each caller is a new process, as under cron.
 func TestOnlyASkipBehindTheRunOfAnotherWindowIsLogged(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {

@@ -30,12 +30,13 @@ var ErrGuardKeys = errors.New("cannot read the guard's keys")
 // A Forecast says what a client with the guard would meet on a server. The zero value means
 // that it would get locks, or that there is no guard to allow for.
 type Forecast struct {
-	Guarded bool  // The guard applies to the server, which is not so for miniredis.
-	Refusal error // Refusal is why the client would get no lock now. It may be a pause that is under way.
-	Due     bool  // The client would begin a pause.
-	Evicted bool  // That pause is due to an eviction.
-	Length  time.Duration
-	Term    string // Term is the last that a client has stored. Only a cluster's is compared here.
+	Guarded  bool  // The guard applies to the server, which is not so for miniredis.
+	Refusal  error // Refusal is why the client would get no lock now. It may be a pause that is under way.
+	Due      bool  // The client would begin a pause.
+	Evicted  bool  // That pause is due to an eviction.
+	Length   time.Duration
+	Promoted bool   // The server may have replaced a master.
+	Term     string // Term is the last that a client has stored. Only a cluster's is compared here.
 }
 
 // Forecasts reports whether [Part.Forecast] has anything to read.
@@ -104,7 +105,8 @@ func (r *reading) read() error {
 		return fmt.Errorf("%w without INFO: %w", cannot, err)
 	}
 	r.info = info.Parse(text)
-	if r.info.Promoted() && r.info["cluster_enabled"] != "1" {
+	r.Promoted = r.info.Promoted()
+	if r.Promoted && r.info["cluster_enabled"] != "1" {
 		r.Length += guards.Promotion
 	}
 

@@ -46,8 +46,8 @@ var (
 // Break deletes no other data. It returns [ErrNoTTL] for a key without a TTL, and [ErrForeign] for a value
 // that is not certainly a token of this library, as [Admin.List] explains. [Admin.BreakForeign] deletes the latter.
 //
-// Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, or after a minute of pauses, and then leaves the tombstone to expire. It returns
-// [redlock.ErrTaken] if the holder keeps restoring its keys for a minute, and [redlock.ErrConfig] for a status without
+// Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, or after 90 s of pauses, and then leaves the tombstone to expire. It returns
+// [redlock.ErrTaken] if the holder keeps restoring its keys for that long, and [redlock.ErrConfig] for a status without
 // tokens, or of other nodes. Keys on nodes that do not reply end with their TTL.
 // With [redlock.WithPrevious], Break acts on both lists, and a majority of each must confirm.
 func (a *Admin) Break(ctx context.Context, s *Status) error { return a.breakLock(ctx, s, false) }

@@ -22,8 +22,8 @@ const (
 	thoroughEvery = 4
 	// tombstoneTTL keeps others out for long enough even if the break is interrupted.
 	tombstoneTTL = connpolicy.BreakWait + 2*time.Second
-	// longestBurial outlasts the longest default pause, and then one wait.
-	longestBurial = time.Minute
+	// longestBurial outlasts the longest default pause, also if that begins late.
+	longestBurial = 90 * time.Second
 )
 
 // A burial keeps a tombstone in the place of some tokens, until their holders must know of that.
@@ -88,7 +88,7 @@ func (b *burial) run(ctx context.Context) error {
 		case locker.Lists.Quorum(b.settled(now)):
 			return b.finish(ctx)
 		case now >= giveUpAt && b.isPaused():
-			return errtext.Wrap(redlock.ErrNoQuorum, "cannot finish breaking %q while the guard pauses; break it again when that is over", b.status.Name)
+			return b.endlessPause()
 		case now >= giveUpAt:
 			return errtext.Wrap(redlock.ErrTaken, "cannot break %q: its holder keeps restoring its keys, or the nodes keep failing", b.status.Name)
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -48,7 +49,7 @@ func (b *burial) notePauses(ctx context.Context) {
 
 // pauseState is what a break knows of the guard on one node.
 type pauseState struct {
-	isOn bool
+	refusal error // refusal is that of a pause that is under way, or nil.
 
 	// dueUntil is how long the break waits for a client to begin a pause that is due, or 0 if none is. A pause stays
 	// due for ever if the clients have another key prefix, or no guard.
@@ -59,16 +60,23 @@ func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
 	switch {
 	case !f.Due:
 		p.dueUntil = 0
-	case p.dueUntil == 0: // A living holder would begin it within this time.
+	case p.dueUntil != 0:
+	case f.Promoted: // A holder may use the former master for as long as the pause would last.
+		p.dueUntil = now + max(f.Length, connpolicy.BreakWait)
+	default: // A living holder would begin it within this time.
 		p.dueUntil = now + connpolicy.BreakWait
 	}
-	p.isOn = errors.As(f.Refusal, new(*pool.PausedError))
+
+	p.refusal = nil
+	if errors.As(f.Refusal, new(*pool.PausedError)) {
+		p.refusal = f.Refusal
+	}
 }
 
 // pausing returns the nodes that were in a pause when they were last read.
 func (b *burial) pausing() (nodes lease.Set) {
 	for i, p := range b.pauses {
-		if p.isOn {
+		if p.refusal != nil {
 			nodes |= 1 << i
 		}
 	}
@@ -77,6 +85,15 @@ func (b *burial) pausing() (nodes lease.Set) {
 
 // isPaused reports whether pauses keep a quorum from granting the lock.
 func (b *burial) isPaused() bool { return !b.admin.locker.Lists.Quorum(b.replying() &^ b.pausing()) }
+
+// endlessPause returns the error of a break that cannot outlast the pauses.
+func (b *burial) endlessPause() error {
+	var cause error
+	for _, p := range b.pauses {
+		cause = cmp.Or(cause, p.refusal)
+	}
+	return errtext.Wrap(redlock.ErrNoQuorum, "cannot finish breaking %q, so break it again once this is over: %v", b.status.Name, cause)
+}
 
 // requireNoReturn returns an error if a token has turned up that the break does not know. While a quorum
 // grants no locks, it is that of an earlier holder.

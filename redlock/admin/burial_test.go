@@ -242,6 +242,20 @@ func TestABreakDoesNotSucceedBesideAHolderThatItCouldNotSee(t *testing.T) {
 	}
 }
 
+func TestABreakOutlastsThePauseThatAPromotedMasterHasYetToBegin(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		operator, err := admin.New(c.Addrs(), redlock.WithDialer(c.Dial))
+		require.NoError(t, err)
+		defer operator.Close()
+		require.NoError(t, c.Node(0).FailOver())
+
+		s, err := operator.Inspect(t.Context(), job)
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, took(func() { require.NoError(t, operator.Break(t.Context(), s)) }), 38*time.Second)
+	})
+}
+
 // No client writes a marker for the operator's key prefix, so a pause seems due.
 func TestABreakTakesNoSuccessorForAHolderThatHasReturned(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
