@@ -77,8 +77,11 @@ func TestAnEvictedLockGetsNoSecondHolderUnlessThatIsAccepted(t *testing.T) {
 	c := newCache(t)
 	c.endFirstPause()
 	addrs := []string{c.Addr()}
-	_, err := lockerOn(t, addrs, longGuard...).TryAcquire(t.Context(), job)
+	holder := lockerOn(t, addrs, longGuard...)
+	_, err := holder.TryAcquire(t.Context(), job)
 	require.NoError(t, err)
+	require.NoError(t, holder.Close()) // It would restore its key.
+	require.True(t, c.has(job))
 	c.evictAll()
 
 	accepting := lockerOn(t, addrs, append(longGuard, redlock.WithAcceptEviction(true))...)
@@ -102,11 +105,10 @@ func TestAnEvictionIsNoticedThoughTheServerHadNoLimitWhenTheRivalConnected(t *te
 	c := newCache(t)
 	c.do("CONFIG", "SET", "maxmemory", 0)
 	l := lockerOn(t, []string{c.Addr()}, redlock.WithRestartGuard(2*time.Second), redlock.WithTTL(2*time.Second))
-	_, err := l.Acquire(t.Context(), job)
-	require.NoError(t, err)
+	require.NoError(t, l.Do(t.Context(), job, noWork)) // A holder would restore its key.
 
 	c.evictAll()
-	_, err = l.TryAcquire(t.Context(), job)
+	_, err := l.TryAcquire(t.Context(), job)
 	require.ErrorContains(t, err, "has evicted keys")
 }
 
@@ -132,12 +134,11 @@ func TestAnEvictionIsNoticedAsSoonAsEvictionIsTurnedOn(t *testing.T) {
 	c.do("CONFIG", "SET", "maxmemory-policy", "noeviction")
 	c.endFirstPause()
 	l := lockerOn(t, []string{c.Addr()})
-	_, err := l.Acquire(t.Context(), job)
-	require.NoError(t, err)
+	require.NoError(t, l.Do(t.Context(), job, noWork))
 
 	c.do("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
 	c.evictAll()
-	_, err = l.TryAcquire(t.Context(), job)
+	_, err := l.TryAcquire(t.Context(), job)
 	require.ErrorContains(t, err, "has evicted keys")
 }
 
@@ -174,11 +175,10 @@ func TestAnACLWithoutTheKeyOfTheCountGetsLocksUntilTheFirstEviction(t *testing.T
 	c := newCache(t, "user narrow on >secret ~job ~redlock:guard: +@all")
 	c.endFirstPause()
 	l := lockerOn(t, []string{"redis://narrow:secret@" + c.Addr()}, longGuard...)
-	_, err := l.TryAcquire(t.Context(), job)
-	require.NoError(t, err)
+	require.NoError(t, l.Do(t.Context(), job, noWork))
 
 	c.evictAll()
-	_, err = l.Acquire(t.Context(), job)
+	_, err := l.Acquire(t.Context(), job)
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
 	assert.Regexp(t, bothRemedies, err.Error())
 
