@@ -26,7 +26,7 @@ Each goroutine starts at a random time, and extends its lock after each third of
 core, and that of the nodes is summed over all of them. "Kept" counts the locks that were still held at the end.`
 
 // holdVariable makes this program the holder. Its value is a [heldCase] in JSON.
-const holdVariable = "REDLOCK_BENCH_HOLD"
+const holdVariable = "BENCH_REDLOCK_HOLD"
 
 // heldCase is a row of the table.
 type heldCase struct {

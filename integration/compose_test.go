@@ -45,7 +45,7 @@ func TestTheComposeFileRunsTheQuickStart(t *testing.T) {
 		found = true
 		t.Run(name, func(t *testing.T) { runQuickStart(t, root, command, image) })
 	}
-	if !found && os.Getenv("REDLOCK_TEST_BACKEND") != string(nodes.Container) {
+	if !found && os.Getenv("TEST_REDLOCK_BACKEND") != string(nodes.Container) {
 		t.Skip("there is neither docker compose nor docker-compose, and nobody demanded containers")
 	}
 	require.True(t, found, "containers are demanded, and there is neither docker compose nor docker-compose")

@@ -25,7 +25,7 @@ import (
 
 // pausedClient is the environment variable that makes the test binary play the
 // client that gets paused; it holds the addresses of the nodes.
-const pausedClient = "REDLOCK_TEST_PAUSED_CLIENT"
+const pausedClient = "TEST_REDLOCK_PAUSED_CLIENT"
 
 // sight is what that client sees when it goes on.
 type sight struct {

@@ -19,7 +19,7 @@ func TestTheScriptsDoTheSameOnARealServer(t *testing.T) {
 	}
 	test := exec.CommandContext(t.Context(), "go", "test", "-count=1", "./internal/scripts")
 	test.Dir = ".."
-	test.Env = append(os.Environ(), "REDLOCK_SCRIPTS_NODE="+nodes.Start(t, 1).Node(0).Addr())
+	test.Env = append(os.Environ(), "TEST_REDLOCK_SCRIPTS_NODE="+nodes.Start(t, 1).Node(0).Addr())
 	out, err := test.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }

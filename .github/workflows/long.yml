@@ -12,7 +12,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
-          - test test-simulation REDLOCK_TEST_SEED=
+          - test test-simulation TEST_REDLOCK_SEED=
           - test-newest GOTOOLCHAIN=auto # a dependency may need a newer Go
           - explore
           - soak
@@ -24,7 +24,7 @@ jobs:
           - bench-go BENCHFLAGS=-benchtime=1x
           - bench BENCHFLAGS='-quick -rows .'
     env:
-      REDLOCK_TEST_STRICT: "true" # a test fails if what it needs is missing
+      TEST_REDLOCK_STRICT: "true" # a test fails if what it needs is missing
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6

@@ -23,7 +23,7 @@ import (
 )
 
 // clientVariable makes the test binary play a client; it holds a client.
-const clientVariable = "REDLOCK_TEST_ENDURANCE_CLIENT"
+const clientVariable = "TEST_REDLOCK_ENDURANCE_CLIENT"
 
 // A client is a process that uses locks in every way that applications do, until it gets SIGTERM.
 type client struct {

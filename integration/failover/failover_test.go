@@ -81,7 +81,7 @@ func begin(t *testing.T) *rand.Rand {
 func sentinelSetup(t *testing.T) accident.Setup {
 	t.Helper()
 	_, err := servers.For(t).Network()
-	if errors.Is(err, proxy.ErrNoAliases) && os.Getenv("REDLOCK_TEST_STRICT") != "true" {
+	if errors.Is(err, proxy.ErrNoAliases) && os.Getenv("TEST_REDLOCK_STRICT") != "true" {
 		t.Log("no partitions are tested:", err)
 		return accident.Sentinels
 	}

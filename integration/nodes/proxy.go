@@ -22,14 +22,14 @@ type ProxyProgram struct {
 }
 
 // Run starts the proxy, waits until it accepts a login, and stops it when the test ends. If the
-// program is missing, Run skips the test, or fails it if REDLOCK_TEST_STRICT is true.
+// program is missing, Run skips the test, or fails it if TEST_REDLOCK_STRICT is true.
 func (p ProxyProgram) Run(tb testing.TB) {
 	tb.Helper()
 	path, err := exec.LookPath(p.Name)
 	if err != nil {
 		path, err = exec.LookPath("/usr/sbin/" + p.Name)
 	}
-	if err != nil && os.Getenv("REDLOCK_TEST_STRICT") != "true" {
+	if err != nil && os.Getenv("TEST_REDLOCK_STRICT") != "true" {
 		tb.Skipf("no %s in PATH (on Debian: apt-get install %[1]s)", p.Name)
 	}
 	require.NoError(tb, err)

@@ -22,7 +22,7 @@ import (
 // and its Lua is another interpreter. The scenes touch only keys, channels and
 // one ACL user with random names, and leave none of them behind. Without the
 // variable, the tests start a server.
-const realNode = "REDLOCK_SCRIPTS_NODE"
+const realNode = "TEST_REDLOCK_SCRIPTS_NODE"
 
 // A scene is one call of one script.
 //

@@ -15,7 +15,7 @@ import (
 // rule that users copy from the manual.
 func TestPromtoolAcceptsTheRulesAndSeesThemFire(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
-		require.NotEqual(t, "true", os.Getenv("REDLOCK_TEST_STRICT"), "CI needs promtool")
+		require.NotEqual(t, "true", os.Getenv("TEST_REDLOCK_STRICT"), "CI needs promtool")
 		t.Skip("no promtool in PATH (on Debian: apt-get install prometheus)")
 	}
 	read := func(path string) []byte {

@@ -11,7 +11,7 @@ import (
 )
 
 // portToTake tells this test, run in a second process, which port to reserve.
-const portToTake = "REDLOCK_TEST_PORT_TO_TAKE"
+const portToTake = "TEST_REDLOCK_PORT_TO_TAKE"
 
 func TestAStoppedServersPortIsKeptFromOtherTestProcesses(t *testing.T) {
 	if text := os.Getenv(portToTake); text != "" {

@@ -9,9 +9,9 @@ import (
 	"sync"
 )
 
-const variable = "REDLOCK_TEST_SEED"
+const variable = "TEST_REDLOCK_SEED"
 
-// Get returns the number in REDLOCK_TEST_SEED, or a new one if that variable is empty.
+// Get returns the number in TEST_REDLOCK_SEED, or a new one if that variable is empty.
 func Get() uint64 {
 	text := os.Getenv(variable)
 	if text == "" {
