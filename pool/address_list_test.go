@@ -58,7 +58,7 @@ func TestMistakesInAListAreNamedWithoutSecrets(t *testing.T) {
 		{"/run/redis.sock", "unix:///path"},
 		{"unix:/run/redis.sock", "unix:///path"},
 		{"unix:///a,bob:HID@b:1", "no scheme"},
-		{"redis://a:1/0?dial_timeout=3s&protocol=3", "remove the other"},
+		{"redis://a:1/0?socket_timeout=3s&protocol=3", "remove the other"},
 		{"redis://a:1/0?db=1", "twice"},
 		{"rediss://:HID@a:1?ssl_cert_reqs=none", "--tls-ca"},
 		{"rediss://a:1/#insecure", "--tls-ca"},

@@ -227,3 +227,26 @@ func TestEveryPartOfAnAddressHasALimitAndAShortRefusal(t *testing.T) {
 		require.Error(t, err, test.form)
 	}
 }
+
+func TestTheParametersOfGoRedisAreIgnoredOrRefused(t *testing.T) {
+	for _, base := range []string{"redis://a:1/2?", "unix:///a?db=2&", "rediss+cluster://a,b?", "redis+sentinel://a,b/m?"} {
+		plain, err := pool.ParseAddress(base)
+		require.NoError(t, err)
+
+		for _, query := range []string{"protocol=3", "dial_timeout=3&read_timeout=6s&max_retries=2", "skip_verify=false", "conn_max_lifetime=-1"} {
+			a, err := pool.ParseAddress(base + query)
+			require.NoError(t, err, base+query)
+			assert.Equal(t, plain.String(), a.String())
+		}
+
+		for query, cause := range map[string]string{
+			"skip_verify=true": "--tls-ca", "skip_verify=false&skip_verify=true": "--tls-ca", "master_name=m": "redis+sentinel",
+			"replica_only=1": "only a master", "password=sesame": "user:password@", "password=0": "user:password@",
+			"conn_max_lifetime=sesame": "conn_max_lifetime", "sesame=1": "parameters of go-redis",
+		} {
+			_, err := pool.ParseAddress(base + query)
+			require.ErrorContains(t, err, cause, base+query)
+			assert.NotContains(t, err.Error(), "sesame")
+		}
+	}
+}

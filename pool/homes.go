@@ -6,7 +6,6 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -25,7 +24,7 @@ func (p *Pool) explainNoHome(err error) error {
 		return err
 	}
 
-	prefix := secret.WithoutAssignment(p.config.KeyPrefix)
+	prefix := p.config.KeyPrefix
 	advice := fmt.Sprintf("give the key prefix a hash tag: change it from %q to %q in all clients (see docs/failover-guard/setup.md#the-guard-on-a-cluster)",
 		prefix, slots.WithTag(prefix))
 

@@ -16,6 +16,7 @@ func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
 	now := p.config.Clock.Elapsed()
 
 	r := poolhooks.Readiness{Silence: p.silenceLocked(now), RoundTrip: p.roundTrip.smoothed, Promotion: p.longerPauseLocked(now, covered)}
+	r.InUse, r.LoggedUntil = p.isInUseLocked(), max(p.pause.end, p.eviction.reportedUntil)
 	if p.state == Suspect {
 		r.Failure = p.cause
 	}

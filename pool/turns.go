@@ -29,6 +29,7 @@ type turns struct {
 
 	suspectUntil time.Duration // Another return from a running master before this time shows turns.
 	refuseUntil  time.Duration // The pool asks for no new lock before this time.
+	isLogged     bool          // The log says that the node gets no new locks.
 }
 
 // reach notes that the address leads to a master.
@@ -104,10 +105,19 @@ func (p *Pool) noteTurnLocked() {
 		return
 	}
 
-	if now >= t.refuseUntil {
+	if !t.isLogged {
+		t.isLogged = true
 		p.wg.Go(func() { p.config.Logger.Warn("node gets no new locks", "node", p.name, "error", errTakesTurns) })
 	}
 	t.refuseUntil = now + pause
+}
+
+// endTurnsLocked logs the first grant after the address has taken turns.
+func (p *Pool) endTurnsLocked() {
+	if t := &p.turns; t.isLogged && p.config.Clock.Elapsed() >= t.refuseUntil {
+		t.isLogged = false
+		p.wg.Go(func() { p.config.Logger.Info("node gets new locks again", "node", p.name) })
+	}
 }
 
 // isWaryLocked reports whether the pool gets no locks from its address for now, which may be because that takes turns.

@@ -151,7 +151,7 @@ func TestNewFromEnvWarnsEvenWithoutALogger(t *testing.T) {
 	lockerFromEnv(t)
 	lockerFromEnv(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&own, nil))))
 	for _, log := range []string{own.String(), fallback.String()} {
-		assert.Regexp(t, `^.*REDLOCK_OUTAGE_TOLERANCE: missing unit.*\n.*misspelt.*=REDLOCK_KEY_PREFX .*\n.*REDLOCK_RESTART_GUARD=10s.*REDLOCK_TTL=30s.*\n$`, log)
+		assert.Regexp(t, `^.*REDLOCK_OUTAGE_TOLERANCE: missing unit.*\n.*unknown variable.*=REDLOCK_KEY_PREFX\n.*REDLOCK_RESTART_GUARD=10s.*REDLOCK_TTL=30s.*\n$`, log)
 	}
 }
 

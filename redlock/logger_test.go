@@ -110,7 +110,7 @@ func TestNothingIsLoggedAfterClose(t *testing.T) {
 		var log slowLog
 		c := newCluster(t, 3)
 		l := newLocker(t, c, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-		<-acquired(t, l, job).Done()
+		<-acquired(t, l, job, redlock.WithAutoRenew(true), redlock.WithMaxHold(time.Second)).Done()
 		synctest.Wait()
 		require.NoError(t, l.Close())
 		require.EqualValues(t, 1, log.lines.Load())
@@ -143,7 +143,7 @@ func TestALoggerThatBlocksCostsNoLockAndDropsNoLineSilently(t *testing.T) {
 		released(t, kept)
 
 		for i := range losses - 1 {
-			<-acquired(t, l, strconv.Itoa(i), redlock.WithTTL(20*time.Millisecond)).Done()
+			<-acquired(t, l, strconv.Itoa(i), redlock.WithMaxHold(3*time.Second)).Done() // Faster losses would share a line.
 			synctest.Wait()
 		}
 		close(log.drained)

@@ -3,11 +3,15 @@ package redlock
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/config"
+	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -38,6 +42,23 @@ func (l *Locker) wayOut(list lease.Set) string {
 	return c.WayOut(c)
 }
 
+// firstUseWayOut is [Locker.wayOut] if the servers of a key may all be in their first use, and otherwise empty.
+func (l *Locker) firstUseWayOut(list lease.Set, key string) string {
+	for i := range list.All {
+		if poolhooks.ReadinessOf(l.nodes[i].Server(key), 0).InUse {
+			return ""
+		}
+	}
+	return l.wayOut(list)
+}
+
+// notePauseRemedy gives a miss the remedy for its pause, if that is a default guard's.
+func (l *Locker) notePauseRemedy(m *miss, list lease.Set, key string) {
+	if l.wayOut(list) != "" {
+		m.pauseRemedy = refusal.PauseRemedy(l.firstUseWayOut(list, key))
+	}
+}
+
 // pauseNotice is until when no further pause is logged, on the clock of the Locker.
 type pauseNotice struct{ until atomic.Int64 }
 
@@ -47,8 +68,12 @@ const longestSilence = time.Minute
 // announcePause logs that a caller waits for a pause. However many callers wait, and
 // however often the pause begins again, there is no further line before the end that this one names, or for a minute.
 //
-// The pools log pauses too, but not that a longer lock must wait for longer.
+// A pool's own line is enough, unless a longer lock must wait for longer, or only alarms are shown.
 func (l *Locker) announcePause(m *miss) {
+	if l.config.Alarms == nil && l.hasLogged(m) {
+		return
+	}
+
 	now, silentUntil := l.now(), l.pauseNotice.until.Load()
 	next := min(m.pauseEnd+pauseSlack, now+longestSilence)
 	if int64(now) < silentUntil || !l.pauseNotice.until.CompareAndSwap(silentUntil, int64(next)) {
@@ -62,14 +87,21 @@ func (l *Locker) announcePause(m *miss) {
 		}
 	}
 
-	failed := m.quorumError()
-	remedy := failed.remedy()
-	if !failed.mayNeverEnd() {
-		remedy = refusal.PauseRemedy(m.wayOut)
+	remedy := cmp.Or(m.pauseRemedy, refusal.PauseRemedy(""))
+	if m.quorumError().mayNeverEnd() {
+		remedy = "remove the cause"
 	}
 
 	log := cmp.Or(l.config.Alarms, l.log)
-	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", cmp.Or(remedy, "remove the cause"))
+	log.Warn("waiting because of a guard's pause", "names", m.Names, "for", refusal.RoundUp(m.Pause), "cause", cause, "remedy", remedy)
+}
+
+// hasLogged reports whether a pool has logged a pause that lasts as long as that of a miss.
+func (l *Locker) hasLogged(m *miss) bool {
+	return slices.ContainsFunc(l.nodes, func(n node.Node) bool {
+		server := poolhooks.ReadinessOf(n.Server(l.config.KeyPrefix+m.Names[0]), 0)
+		return server.LoggedUntil != 0 && m.pauseEnd <= server.LoggedUntil+connpolicy.ProofLasts
+	})
 }
 
 // defaultLogLimit is how long Close waits for the default logger, which blocks if nobody reads standard error.

@@ -125,7 +125,7 @@ func (c *jobCall) forgottenRun() string {
 	why := fmt.Sprintf("%s started or lost keys within one window (%v) of this call, and may have forgotten a run of the job; "+
 		"call again when that window has passed, or shorten it to how far apart the instances start; "+
 		"to risk a repeat, use WithLongWindow (--long-window)", servers, c.rules.Window)
-	if wayOut := l.config.WayOut(l.config); wayOut != "" {
+	if wayOut := l.firstUseWayOut(l.set.Lists.Current, c.keys[0]); wayOut != "" {
 		why += "; for tests, " + wayOut
 	}
 	return why

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -505,4 +506,24 @@ func TestAComputedTTLIsCutOffToMilliseconds(t *testing.T) {
 		_, ttl, _ := c.Node(0).Get(job)
 		require.Equal(t, 33333*time.Millisecond, ttl)
 	})
+}
+
+func TestAURLSetsTheLifetimeOfItsConnections(t *testing.T) {
+	for query, dials := range map[string]int32{"": 1, "conn_max_lifetime=2": 2, "max_conn_age=2s": 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			var dialled atomic.Int32
+			tap := newWiretap(c)
+			tap.OnDial(func(string) error { dialled.Add(1); return nil })
+			l, err := redlock.New([]string{"redis://" + c.Addrs()[0] + "?" + query}, redlock.WithDialer(tap.Dial), redlock.WithoutGuard())
+			require.NoError(t, err)
+			defer l.Close()
+
+			for range 2 {
+				require.NoError(t, l.Do(t.Context(), job, noWork))
+				time.Sleep(3 * time.Second)
+			}
+			require.Equal(t, dials, dialled.Load(), query)
+		})
+	}
 }

@@ -144,7 +144,8 @@ func (w *wait) describeOutage(own *miss, list lease.Set, votesIn [lease.MaxNodes
 
 	switch {
 	case left != blame.Never:
-		m.Pause, m.pauseEnd, m.wayOut = left, l.now()+left, l.wayOut(list)
+		m.Pause, m.pauseEnd = left, l.now()+left
+		l.notePauseRemedy(m, list, l.config.KeyPrefix+m.Names[0])
 	case m.Failed <= list.Len()-m.Quorum:
 		return m.asOutage() // The failures alone do not explain it.
 	}

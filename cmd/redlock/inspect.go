@@ -3,10 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/cmd/redlock/internal/show"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/onlooker"
 	"github.com/redquorum/go-redlock/redlock/admin"
 )
 
@@ -22,22 +26,30 @@ func newInspect(after rest) *cli.Command {
 		Description: `The exit status is 0 if the lock is held, 1 if it is not, and 194 if too few nodes
 could say who holds it. A key without a TTL is no lock, but keeps everybody from
 acquiring one of its name. The state is then "blocked", and the exit status is 1.`,
-		Action: withAdmin(func(ctx context.Context, c *cli.Command, a *admin.Admin) error {
+		Action: func(ctx context.Context, c *cli.Command) error {
+			locker, err := connect(ctx, c, logger(c))
+			if err != nil {
+				return err
+			}
+			defer func() { _ = locker.Close() }() // It holds no lock whose release could fail.
+			set := node.SetOf(locker)
+			set.TakesNoLocks.Store(true) // So it begins no pause.
+
 			name, err := after.operand(c, "name of a lock")
 			if err != nil {
 				return err
 			}
 
-			status, err := a.Inspect(ctx, name)
+			status, err := admin.Of(locker).Inspect(ctx, name)
 			if err != nil {
 				return err
 			}
 
-			out := c.Root().Writer
+			out, pauses := c.Root().Writer, pausesOf(ctx, set, status)
 			if c.Bool(flagJSON) {
-				err = show.WriteJSON(out, show.DescribeStatus(status))
+				err = show.WriteJSON(out, show.DescribeStatus(status).WithPauses(pauses))
 			} else {
-				_, err = fmt.Fprint(out, show.StatusText(status))
+				_, err = fmt.Fprint(out, show.StatusText(status), show.PausesText(status, pauses))
 			}
 
 			switch {
@@ -49,6 +61,25 @@ acquiring one of its name. The state is then "blocked", and the exit status is 1
 				return &exitError{status: exitFailed}
 			}
 			return nil
-		}),
+		},
 	}
+}
+
+// pausesOf returns what is left of the guard's pause on each node, or 0.
+func pausesOf(ctx context.Context, set *node.Set, s *admin.Status) []time.Duration {
+	var replied lease.Set
+	for i := range s.Nodes {
+		if s.Nodes[i].Err == nil {
+			replied |= 1 << i
+		}
+	}
+
+	pauses := make([]time.Duration, len(s.Nodes))
+	forecasts := onlooker.ForecastsFor(ctx, set, onlooker.Of(set), replied, set.KeyPrefix+s.Name)
+	for i := range pauses {
+		if pause := forecasts[i].Pause(); pause != nil {
+			pauses[i] = pause.Left
+		}
+	}
+	return pauses
 }

@@ -2,9 +2,10 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"net"
-	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,6 +13,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/internal/base/errtext"
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/settings"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -61,53 +63,76 @@ func oddity(text string) string {
 	return ""
 }
 
-// checkMisreadValues warns of an odd key prefix, and of a flag that has become the value of another, as
-// in "--owner $UNSET --once 50s". It refuses such a flag if it may bring an address, whose password would
-// be shown or stored as that value, or as a name.
-func checkMisreadValues(c *cli.Command, log *slog.Logger) error {
+// rejectFlagsAsValues returns an error for a flag that has become the value of another, as in "--owner $UNSET --once 50s".
+// That flag would be lost, and its own value, which may be a password, would be locked as a name.
+func rejectFlagsAsValues(c *cli.Command) error {
+	isFlag := func(value string) bool { return strings.HasPrefix(value, "--") || spellsFlag(c, value) }
 	for _, f := range slices.Concat(c.Flags, c.Root().Flags) {
 		flag := f.Names()[0]
 		value, _ := c.Value(flag).(string)
-		spelt, _ := flagIn(c, value)
-		ofNodes := strings.TrimPrefix(spelt, settings.Previous) == settings.Nodes
-		hasAddress := strings.Contains(value, "@") || strings.Contains(value, "://")
-
-		switch {
-		case spellsFlag(c, value) && (ofNodes || hasAddress):
+		if isFlag(value) || (flag == flagName && slices.ContainsFunc(c.StringSlice(flag), isFlag)) {
 			return usage("--%s: the value is another flag (not shown, as it may have a password); the intended value may be an empty variable without quotes", flag)
-		case spellsFlag(c, value):
-			log.Warn("using a value that looks like a flag, which then has no effect; the value may be an empty variable without quotes", "flag", "--"+flag)
-		case strings.TrimPrefix(flag, settings.Previous) == settings.KeyPrefix && oddity(value) != "":
-			log.Warn("using a key prefix that "+oddity(value), "flag", "--"+flag)
 		}
 	}
 	return nil
+}
+
+func warnOfOddPrefixes(c *cli.Command, log *slog.Logger) {
+	for _, flag := range []string{settings.KeyPrefix, settings.Previous + settings.KeyPrefix} {
+		if why := oddity(c.String(flag)); why != "" {
+			log.Warn("using a key prefix that "+why, "flag", "--"+flag)
+		}
+	}
 }
 
 // spellsFlag reports whether a value is one of the command's flags. A short flag may be joined to its
 // own value or to more flags, as in -w5.
 func spellsFlag(c *cli.Command, value string) bool {
 	long, dashed := flagIn(c, value)
-	word := trimDashes(settings.TrimStray(value))
-	short, _ := flagIn(c, word[:min(len(word), 1)])
-	return dashed && (long != "" || short != "")
+	return dashed && (long != "" || splitShortFlags(slices.Concat(c.Flags, c.Root().Flags), value) != nil)
 }
 
-// warnOfFlagsAsVariables warns of a variable that is named after a flag of run which has none, if
-// exclusion depends on that flag.
-func warnOfFlagsAsVariables(c *cli.Command, log *slog.Logger) {
-	for _, flag := range []string{flagOnce, "min-hold", "fence", "permits"} {
-		if os.Getenv(settings.Variable(flag)) != "" && !c.IsSet(flag) {
-			log.Warn("ignoring a variable, because this flag has none", "variable", settings.Variable(flag), "flag", "--"+flag)
+// rejectPasswords returns an error for a name or a pattern with a password. It comes before any message that shows them.
+func rejectPasswords(c *cli.Command, words []string) error {
+	if !slices.ContainsFunc(words, secret.HasPassword) {
+		return nil
+	}
+	return usage("%s: an argument includes a password (not shown), and would be taken for a name; "+
+		"put quotes around a list of nodes, and set variables before the word redlock", c.Name)
+}
+
+// rejectProgramsAmongNames returns an error if a name after the first is that of a program. As in flock(1), the command
+// may be meant to begin there, and the "--" to be one of its own arguments.
+func rejectProgramsAmongNames(names []string) error {
+	for _, name := range names[min(len(names), 1):min(len(names), examinedNames)] {
+		if isProgram(name) {
+			word := errtext.Elide(name, errtext.MaxWord)
+			return usage(`run: nothing was run, because %q is both a name to lock and a program; `+
+				`to run it, write "NAME -- %s …"; to lock it, write "--%s %s"`, word, word, flagName, word)
 		}
 	}
+	return nil
 }
+
+// isProgram also looks where the short PATH of cron does not.
+func isProgram(name string) bool {
+	dirs := []string{""}
+	if !strings.Contains(name, "/") {
+		dirs = append(dirs, "/usr/local/bin/", "/usr/local/sbin/", "/usr/bin/", "/usr/sbin/", "/bin/", "/sbin/", "/snap/bin/")
+	}
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		_, err := exec.LookPath(dir + name)
+		return err == nil || errors.Is(err, exec.ErrDot)
+	})
+}
+
+// examinedNames bounds the work for a glob, which can give thousands. The library refuses more different names.
+const examinedNames = 128
 
 // warnOfMisreadNames warns of the first name that was probably not meant as it stands. The command
 // line is valid, so it still runs.
 func warnOfMisreadNames(c *cli.Command, log *slog.Logger, names []string) {
-	const examined = 128 // A glob can give thousands, and the library refuses more different names.
-	for i, name := range names[:min(len(names), examined)] {
+	for i, name := range names[:min(len(names), examinedNames)] {
 		if doubt := cmp.Or(oddity(name), doubtAbout(c, names, i)); doubt != "" {
 			word, _, _ := strings.Cut(name, "=") // A password may follow, also in a stray URL.
 			word, _, _ = strings.Cut(word, "://")

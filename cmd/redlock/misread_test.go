@@ -31,10 +31,10 @@ func TestEmptyListsAndTheUserOfAURLAreNoUsageErrors(t *testing.T) {
 	assert.NotEqual(t, exitUsage, status, errs)
 }
 
-func TestOnlyAValueThatSpellsAFlagGetsAWarning(t *testing.T) {
-	for value, warns := range map[string]bool{"--once": true, "-w5": true, "-web:1": true, "—try": true, "-cron-": false, "-": false, "once": false} {
+func TestOnlyAValueThatSpellsAFlagIsRefused(t *testing.T) {
+	for value, isRefused := range map[string]bool{"--once": true, "--unknown": true, "-w5": true, "-web:1": false, "—try": true, "-cron-": false, "-": false, "once": false} {
 		_, _, errs := program(t.Context(), nil, "run", "--owner="+value, "job", "--", os.Args[0])
-		assert.Equal(t, warns, strings.Contains(errs, "looks like a flag"), "%s: %s", value, errs)
+		assert.Equal(t, isRefused, strings.Contains(errs, "is another flag"), "%s: %s", value, errs)
 	}
 }
 

@@ -81,9 +81,8 @@ func TestAMoveWithAMissingLineIsWarnedOf(t *testing.T) {
 		want string
 	}{
 		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX="}, `^$`},
-		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_PREVIOUS_PREFIX="}, `^$`},
 		{[]string{old}, `set REDLOCK_PREVIOUS_KEY_PREFIX`},
-		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_OLD_FAILOVER_GUARD="}, `misspelt.*REDLOCK_PREVIOUS_FAILOVER_GUARD`},
+		{[]string{old, "REDLOCK_PREVIOUS_KEY_PREFIX=", "REDLOCK_OLD_FAILOVER_GUARD="}, `unknown variable.*REDLOCK_OLD_FAILOVER_GUARD`},
 		{[]string{"REDLOCK_PREVIOUS_KEY_PREFIX="}, `no previous nodes.*REDLOCK_PREVIOUS_KEY_PREFIX`},
 		{[]string{"REDLOCK_PREVIOUS_NODES="}, `no previous nodes`},
 	} {

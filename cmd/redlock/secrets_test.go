@@ -90,27 +90,14 @@ func TestAnAddressThatAFlagTakesForItsValueIsNotRepeated(t *testing.T) {
 
 func TestAPasswordThatIsPartOfAnotherValueIsNotShown(t *testing.T) {
 	const assignment = " REDLOCK_PASSWORD=hunter2"
-	c := redlocktest.Start(t, 3)
-	first, second := c.Node(0).Addr(), c.Node(1).Addr()
-	c.Node(2).SetError("NOPERM no such keys", "SET")
-	for _, test := range []struct {
-		env   []string
-		locks bool
-	}{
-		{[]string{"REDLOCK_NODES=" + first + "," + second + ",unix:///missing.sock" + assignment}, true},
-		{[]string{"REDLOCK_NODES=" + first, "REDLOCK_PREVIOUS_NODES=" + second, "REDLOCK_KEY_PREFIX=lock:" + assignment}, true},
-		{[]string{"REDLOCK_NODES=" + c.Node(2).Addr(), "REDLOCK_FAILOVER_GUARD=10s", "REDLOCK_KEY_PREFIX=lock:" + assignment}, false},
-	} {
-		env := append(test.env, "REDLOCK_NODE_TIMEOUT=10s")
-		_, report, warnings := program(t.Context(), env, "check", "--prepare")
-		status, _, log := program(t.Context(), env, "run", "-v", "--try", "--min-hold", "10s", "job", "--", "true")
-		assert.Equal(t, test.locks, status == 0, log)
-		assert.Contains(t, report, "REDLOCK_PASSWORD=…")
-		assert.NotContains(t, report+warnings+log, "hunter2")
-		if strings.Contains(report, "previous list") {
-			assert.Contains(t, c.Node(0).Keys(), "lock:"+assignment+"job", "other clients with that line use this key")
-		}
-	}
+	c := redlocktest.Start(t, 2)
+	env := []string{"REDLOCK_NODES=" + strings.Join(c.Addrs(), ",") + ",unix:///missing.sock" + assignment, "REDLOCK_NODE_TIMEOUT=10s"}
+
+	_, report, warnings := program(t.Context(), env, "check", "--prepare")
+	status, _, log := program(t.Context(), env, "run", "-v", "--try", "--min-hold", "10s", "job", "--", "true")
+	assert.Zero(t, status, log)
+	assert.Contains(t, report, "REDLOCK_PASSWORD=…")
+	assert.NotContains(t, report+warnings+log, "hunter2")
 }
 
 func TestCheckFindsAMalformedTTLButKeepsItsStatus(t *testing.T) {

@@ -1,60 +1,59 @@
 package main
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/redquorum/go-redlock/internal/settings"
+	"github.com/redquorum/go-redlock/redlock/redlocktest"
 )
 
-func TestOnlyAMisspeltVariableOnWhichExclusionDependsGetsAWarning(t *testing.T) {
-	for _, test := range []struct{ names, flags, meant string }{
-		{"REDLOCK_FAILOVER_GAURD REDLOCK_RESTART_GUARD", "", "REDLOCK_FAILOVER_GUARD"},
-		{"REDLOK_RESTARTGUARD", "", "REDLOCK_RESTART_GUARD"},
-		{"redlock_key_prefix", "", "REDLOCK_KEY_PREFIX"},
-		{"export-REDLOCK_KEY_PREFIX", "", "REDLOCK_KEY_PREFIX"},
-		{"_export-REDLOCK_KEY_PREFIX", "", "REDLOCK_KEY_PREFIX"},
-		{"REDLOCK_FAILOVER", "", "REDLOCK_FAILOVER_GUARD or REDLOCK_FAILOVER_DELAY"},
-		{"REDLOCK_RESTART_GUARD_SECONDS", "", "REDLOCK_RESTART_GUARD"},
-		{"REDLOCK_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
-		{"REDLOCK_GUARD REDLOCK_WAIT_FOR_GUARD", "", "REDLOCK_RESTART_GUARD or REDLOCK_FAILOVER_GUARD"},
-		{"REDLOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
-		{"REDLOCK_LOCK_PREFIX", "", "REDLOCK_KEY_PREFIX"},
-		{"REDLOCK_NAMESPACE", "", "REDLOCK_KEY_PREFIX"},
-		{"REDLOCK_KEY", "", "REDLOCK_KEY_PREFIX"},
-		{"REDLOCK_OLD_NODES", "", "REDLOCK_PREVIOUS_NODES"},
-		{"REDLOCK_PREVIOUS_PREFIX", "", "REDLOCK_PREVIOUS_KEY_PREFIX"},
-		{"REDLOCK_LOCK_TTL", "", "REDLOCK_TTL"},
-		{"REDLOCK_TLL", "", "REDLOCK_TTL"},
-		{"REDLOCK_FAILOVER_GUARD_SECONDS REDLOCK_RESTART_GUARD", "", "REDLOCK_FAILOVER_GUARD"},
-		{"REDLOCK_NODE REDLOCK_WAIT_GUARD REDLOCK_NO_GAURD REDLOCK_TOLERANCE REDLOCK_PASWORD", "", ""},
-		{"REDLOCK_GUARD", "--failover-guard 1m", ""},
-		{"REDLOCK_KEY_PREFIX REDLOCK_KEY_PREFIX2", "", ""},
-		{"REDLOCK_NAME REDLOCK_TOKEN REDLOCK_FENCING_TOKEN TEST_REDLOCK_BACKEND", "", ""},
-		{"REDLOCK_SERVICE_HOST REDLOCK_PORT REDLOCK_EXPORTER_PORT_9121_TCP REDLOCK_TLS_PORT REDLOCK_FAILOVER_PORT", "", ""},
-		{"REDLOCK REDLOCK_PASSWORD REDLOCK_BINARY REDLOCK_URL REDLOCK_TTL REDLOCK_WAIT REDIS_NODES", "", ""},
+func TestEveryUnknownVariableGetsAWarningWithoutItsValue(t *testing.T) {
+	for entry, shown := range map[string]string{
+		"REDLOCK_FAILOVER_GAURD=4711":     "REDLOCK_FAILOVER_GAURD",
+		"redlock_key_prefix=4711":         "redlock_key_prefix",
+		"export REDLOCK_KEY_PREFIX=4711":  `"export REDLOCK_KEY_PREFIX"`,
+		"REDLOCK_PASSWORD:4711=":          "REDLOCK_PASSWORD",
+		"REDLOCK_ONCE=4711s":              "REDLOCK_ONCE",
+		"REDLOCK_DB=4711":                 "REDLOCK_DB",
+		"REDLOCK_PORT=4711":               "REDLOCK_PORT",
+		"REDLOCK_OLD_FAILOVER_GUARD=":     "REDLOCK_OLD_FAILOVER_GUARD",
+		"REDLOCK_URL=redis://:4711@a:123": "REDLOCK_URL",
 	} {
-		var env []string
-		for name := range strings.FieldsSeq(test.names) {
-			env = append(env, name+"=4711s")
-		}
-		_, out, errs := program(t.Context(), env, strings.Fields(test.flags+" list")...)
-		assert.Empty(t, out, test)
-		assert.NotContains(t, errs, "4711", test)
-		if test.meant == "" {
-			assert.NotContains(t, errs, "misspelt", test)
-		} else {
-			assert.Regexp(t, "misspelt.* variable="+strings.Fields(test.names)[0]+` did_you_mean="?`+test.meant+"\"?\n", errs)
-		}
+		_, out, errs := program(t.Context(), []string{entry}, "list")
+		assert.Empty(t, out, entry)
+		assert.Regexp(t, `^[^\n]*"ignoring an unknown variable" variable=`+shown+"\nredlock: no nodes", errs)
 	}
 }
 
-func TestAVariableThatIsNamedAfterAFlagWithoutOneGetsAWarning(t *testing.T) {
-	_, _, errs := program(t.Context(), []string{"REDLOCK_ONCE=50s", "REDLOCK_TTL=10s"}, "run", "job", "--", os.Args[0])
-	assert.Regexp(t, `^[^\n]*variable=REDLOCK_ONCE flag=--once\nredlock: no nodes`, errs)
+func TestTheVariablesOfRunAndOfKubernetesGetNoWarning(t *testing.T) {
+	_, _, errs := program(t.Context(), []string{
+		"REDLOCK_NAME=a", "REDLOCK_TOKEN=a", "REDLOCK_FENCING_TOKEN=1", "REDLOCK=a", "MY_REDLOCK_NODES=a",
+		"REDLOCK_SERVICE_HOST=10.0.0.1", "REDLOCK_TLS_SERVICE_PORT=1", "REDLOCK_SERVICE_PORT_REDIS=1", "REDLOCK_PORT=tcp://10.0.0.1:1",
+		"REDLOCK_EXPORTER_PORT_9121_TCP=tcp://10.0.0.1:9121", "REDLOCK_PORT_1_TCP_ADDR=10.0.0.1",
+	}, "list")
+	assert.Regexp(t, "^redlock: no nodes", errs)
+}
+
+func TestAVariableThatAsksForTLSIsRefusedBesideAPlainAddress(t *testing.T) {
+	cluster := redlocktest.Start(t, 1)
+	plain := "--nodes " + cluster.Addrs()[0]
+	for _, entry := range []string{"REDLOCK_TLS=true", "REDLOCK_SSL=1", "REDLOCK_REDIS_TLS_ENABLED=yes", "REDLOCK_TLS_CA_FILE=/ca", "redlock_use_ssl=on"} {
+		status, _, errs := program(t.Context(), []string{entry, "REDLOCK_PASSWORD=sesame"}, strings.Fields(plain+" list")...)
+		assert.Equal(t, exitUsage, status, entry)
+		assert.Contains(t, errs, "would not be encrypted", entry)
+	}
+	assert.Zero(t, cluster.Node(0).Commands())
+
+	for entry, flags := range map[string]string{
+		"REDLOCK_TLS=false": plain, "REDLOCK_DISABLE_TLS=true": plain, "REDLOCK_PREVIOUS_TLS=true": plain,
+		"REDLOCK_TLS=true": plain + " --tls-insecure", "REDLOCK_SSL=true": "--nodes rediss://" + cluster.Addrs()[0],
+	} {
+		_, _, errs := program(t.Context(), []string{entry}, strings.Fields(flags+" list")...)
+		assert.NotContains(t, errs, "would not be encrypted", entry)
+	}
 }
 
 func TestACommentInAKeyPrefixGetsAWarning(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// DefaultLogger is the logger of a Locker that was given none. It passes warnings and errors to
+// DefaultLogger is the logger of a Locker that was given none. It passes its lines to
 // whichever logger is [slog.Default] at the time, since programs often set that after making a Locker.
 var DefaultLogger = slog.New(defaultHandler{})
 
@@ -16,7 +16,7 @@ var saidByDefault sync.Map
 type defaultHandler struct{}
 
 func (defaultHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && slog.Default().Enabled(ctx, level)
+	return slog.Default().Enabled(ctx, level)
 }
 
 func (defaultHandler) Handle(ctx context.Context, r slog.Record) error {

@@ -7,14 +7,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
+	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/info"
+	"github.com/redquorum/go-redlock/internal/node"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/internal/slots"
@@ -67,6 +69,27 @@ func (p Part) Forecast(ctx context.Context, server *pool.Pool) Forecast {
 		r.Due = false
 	}
 	return r.Forecast
+}
+
+// Pause returns the error of a pause that is under way, or nil.
+func (f Forecast) Pause() *pool.PausedError {
+	pause, _ := errors.AsType[*pool.PausedError](f.Refusal)
+	return pause
+}
+
+// ForecastsFor reads the forecast for a key on some nodes of a Locker. reached is the Set that has last used that
+// key, and so knows its servers.
+func ForecastsFor(ctx context.Context, locker, reached *node.Set, nodes lease.Set, key string) (all [lease.MaxNodes]Forecast) {
+	var reading sync.WaitGroup
+	for list := range locker.Lists.All {
+		part := PartOf(Of(locker), list)
+		for i := range (list & nodes).All {
+			reading.Go(func() { all[i] = part.Forecast(ctx, reached.Nodes[i].Server(key)) })
+		}
+		nodes &^= list // A node can be in both lists.
+	}
+	reading.Wait()
+	return all
 }
 
 // A reading is a forecast that is being made.
@@ -193,8 +216,8 @@ func (r *reading) readMarker(keys guardKeys, term string, cannot error) error {
 		errTerm = nil // Without witnesses, clients do not use that key.
 	}
 	if err := cmp.Or(errMarker, errTerm); err != nil {
-		shown := scripts.Guard{KeyPrefix: secret.WithoutAssignment(r.part.KeyPrefix)}
-		return fmt.Errorf("%w, %s: %w", ErrGuardKeys, shown.Patterns(term != "", !scripts.IsGuardMarker(keys.marker)), err)
+		guard := scripts.Guard{KeyPrefix: r.part.KeyPrefix}
+		return fmt.Errorf("%w, %s: %w", ErrGuardKeys, guard.Patterns(term != "", !scripts.IsGuardMarker(keys.marker)), err)
 	}
 	r.Term = cmp.Or(stored, "0")
 

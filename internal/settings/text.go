@@ -68,21 +68,3 @@ func LooksUnexpanded(text string) bool {
 func ExceedsAPrefix(value string) bool {
 	return regexp.MustCompile(`\s|\W#|^=`).MatchString(value) || value != secret.WithoutAssignment(value)
 }
-
-// withinTypos reports whether at most n typos turn a into b. A typo adds, drops or replaces a byte,
-// or swaps two neighbours.
-func withinTypos(a, b string, n int) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	switch {
-	case a == "" || b == "":
-		return len(a)+len(b) <= n
-	case n == 0:
-		return false
-	}
-
-	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
-	return withinTypos(a[1:], b, n-1) || withinTypos(a, b[1:], n-1) || withinTypos(a[1:], b[1:], n-1) ||
-		swapped && withinTypos(a[2:], b[2:], n-1)
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/redquorum/go-redlock/internal/base/errtext"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/internal/node"
+	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -16,6 +17,10 @@ var (
 	// ErrNoTTL says that [Admin.Break] or [Admin.BreakForeign] has left a key alone because it has no
 	// TTL. Every lock has one, so the key is probably the data of an application.
 	ErrNoTTL = errors.New("redlock: the key has no TTL, so it is no lock")
+
+	// ErrWrongType says that [Admin.Break] or [Admin.BreakForeign] has left a key alone because no lock could be stored in it: it is no string,
+	// or is too long.
+	ErrWrongType = errors.New("redlock: the key holds other data than a lock")
 
 	// ErrForeign says that [Admin.Break] has left a key alone because its value is not certainly a token
 	// of this library. It may be the lock of another library or of an earlier version, or other data.
@@ -43,7 +48,7 @@ var (
 // Break also removes all that this node does not list. If there were too many to name, it removes those named and returns
 // [redlock.ErrTaken]: inspect and break again. A node whose list could not be read counts as failed.
 //
-// Break deletes no other data. It returns [ErrNoTTL] for a key without a TTL, and [ErrForeign] for a value
+// Break deletes no other data. It returns [ErrNoTTL] for a key without a TTL, [ErrWrongType] for one that is no short string, and [ErrForeign] for a value
 // that is not certainly a token of this library, as [Admin.List] explains. [Admin.BreakForeign] deletes the latter.
 //
 // Break returns [redlock.ErrNoQuorum] as soon as too few nodes reply, or after 90 s of pauses, and then leaves the tombstone to expire. It returns
@@ -56,12 +61,14 @@ func (a *Admin) Break(ctx context.Context, s *Status) error { return a.breakLock
 // without a key prefix. It deletes any string with a TTL, so make sure that the name is a lock's.
 func (a *Admin) BreakForeign(ctx context.Context, s *Status) error { return a.breakLock(ctx, s, true) }
 
-// Breakable returns the [ErrNoTTL] or [ErrForeign] with which [Admin.Break] refuses the status, or nil.
+// Breakable returns the [ErrNoTTL], [ErrWrongType] or [ErrForeign] with which [Admin.Break] refuses the status, or nil.
 // It lets a tool refuse before it asks its user.
 func (s Status) Breakable() (err error) {
 	doomed := s.doomed()
 	for i := range s.Nodes {
 		switch n := &s.Nodes[i]; {
+		case s.State == StateUnknown && len(doomed) == 0 && refusal.Of(n.Err) == refusal.WrongType:
+			return errtext.Wrap(ErrWrongType, "%q was not broken: its key is no lock, but holds other data", s.Name)
 		case !n.Held || doomed[n.Token()].on == 0:
 		case n.TTL == Forever:
 			return noTTL(s.Name)
@@ -100,9 +107,9 @@ func (a *Admin) breakLock(ctx context.Context, s *Status, foreign bool) error {
 		return config.Errorf("the status that Break was given does not have the tokens; they are not kept when one is encoded")
 	}
 
-	refusal := s.Breakable()
-	if waived := foreign && errors.Is(refusal, ErrForeign); refusal != nil && !waived {
-		return refusal
+	objection := s.Breakable()
+	if waived := foreign && errors.Is(objection, ErrForeign); objection != nil && !waived {
+		return objection
 	}
 
 	holders := s.doomed()

@@ -3,9 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/base/errtext"
@@ -13,7 +11,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/onlooker"
 	"github.com/redquorum/go-redlock/internal/scripts"
-	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -29,18 +26,7 @@ func (b *burial) notePauses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
 	defer cancel()
 
-	var forecasts [lease.MaxNodes]onlooker.Forecast
-	var reading sync.WaitGroup
-	var asked lease.Set // A node can be in both lists.
-	for list := range a.locker.Lists.All {
-		part := onlooker.PartOf(onlooker.Of(a.client), list)
-		for i := range (list & b.replying() &^ asked).All {
-			reading.Go(func() { forecasts[i] = part.Forecast(ctx, a.locker.Nodes[i].Server(b.key)) })
-		}
-		asked |= list
-	}
-	reading.Wait()
-
+	forecasts := onlooker.ForecastsFor(ctx, a.client, a.locker, b.replying(), b.key)
 	now := a.locker.Clock.Elapsed()
 	for i := range a.locker.Nodes {
 		b.pauses[i].note(now, forecasts[i])
@@ -68,7 +54,7 @@ func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
 	}
 
 	p.refusal = nil
-	if errors.As(f.Refusal, new(*pool.PausedError)) {
+	if f.Pause() != nil {
 		p.refusal = f.Refusal
 	}
 }

@@ -89,6 +89,7 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 		var elected time.Duration
 		err := locker.Do(ctx, c.name, func(ctx context.Context, term *redlock.Lock) error {
 			elected, c.competed = set.Clock.Elapsed(), true
+			c.logElection()
 			if err := lead(ctx, term); ctx.Err() == nil {
 				failed = err
 			}
@@ -129,6 +130,7 @@ type candidate struct {
 	competed   bool          // it has led, or others were ahead of it
 	failure    error         // the latest permanent failure
 	quietUntil time.Duration // the default logger gets nothing before then
+	isLogged   bool          // the latest line says that it does not lead
 	logging    chan struct{} // is full while a line is being written
 }
 
@@ -154,13 +156,26 @@ func (c *candidate) log(err error) {
 		c.quietUntil = now + time.Minute
 	}
 
+	c.isLogged = true
+	c.write(func() { logger.Warn("not leading", "name", c.name, "reason", err) })
+}
+
+// logElection ends the failure that the log has last reported.
+func (c *candidate) logElection() {
+	if c.isLogged {
+		c.isLogged = false
+		c.write(func() { c.locker.Logger.Info("leading", "name", c.name) })
+	}
+}
+
+func (c *candidate) write(line func()) {
 	select {
 	case c.logging <- struct{}{}:
 		go func() {
-			logger.Warn("not leading", "name", c.name, "reason", err)
+			line()
 			<-c.logging
 		}()
-	default: // Lines are at least a second apart, so only a logger that stalls loses any.
+	default: // A pause follows each failure, so only a logger that stalls loses any.
 	}
 }
 

@@ -48,6 +48,24 @@ func WithoutAssignment(value string) string {
 	return value[:found[1]] + "…"
 }
 
+// password matches the forms in which a slip brings a password into a name, a label or a key prefix.
+var password = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(strings.Join([]string{
+		`://[^/?#@\s]*:[^/?#@\s]+@`,                                       // any URL with user:password@
+		`(?i:\b(rediss?|valkeys?|unix)(\+\w+)?)://([^/\s]\S*)@`,           // ours, where a lone word is the password
+		`:[^@\s]+@(tcp|unix)\(`,                                           // the data source of a MySQL driver
+		`(^|[\s?&;,])-{0,2}(?i:(sentinel_)?(password|passwd|pwd))=[^\s&]`, // a parameter or a flag
+		`\b[A-Z_]*(PASSWORD|PASSWD|REDISCLI_AUTH)=\S`,                     // a variable
+	}, "|"))
+})
+
+// HasPassword reports whether text has a URL with a password, or assigns one. A bare password looks like any word.
+func HasPassword(text string) bool {
+	// Most names must not cost a regular expression.
+	mayHave := strings.Contains(text, "=") || (strings.Contains(text, "@") && strings.Contains(text, ":"))
+	return mayHave && password().MatchString(text)
+}
+
 // Cleaned returns the error of a node, or of dialling it, without secrets.
 //
 // A server repeats the arguments of an unknown command: "ERR unknown command 'AUTH', with

@@ -3,6 +3,7 @@ package secret_test
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"testing"
 
 	"github.com/gomodule/redigo/redis"
@@ -77,4 +78,29 @@ func TestOnlyASecondAssignmentIsHidden(t *testing.T) {
 	} {
 		assert.Equal(t, shown, secret.WithoutAssignment(value))
 	}
+}
+
+func TestAPasswordIsToldFromAnOrdinaryName(t *testing.T) {
+	for _, text := range []string{
+		"redis://:sesame@host", "REDISS://sesame@host", "redis://:ses/ame@host", "redis+sentinel://a/m?sentinel_password=sesame",
+		"unix://:sesame@/tmp/redis.sock", "--url=postgres://ann:sesame@db/shop", "ann:sesame@tcp(db:3306)/shop",
+		"--password=sesame", "host=db password=sesame", "Server=db;Pwd=sesame", "lock: REDLOCK_PASSWORD=sesame", "PGPASSWORD=sesame",
+	} {
+		assert.True(t, secret.HasPassword(text), text)
+	}
+	for _, text := range []string{
+		"", "redis://host:6379/0", "https://host:8443/@ann", "https://host/a?to=ann@host&at=1:2", "ssh://git@host:22/repo",
+		"user:ann@example.com:42", "unix:///run/user@1/redis.sock", "password-reset:42", "reset_password=42", "password=", "app=a,env=b:",
+		"REDLOCK_PASSWORD_FILE=/run/secret",
+	} {
+		assert.False(t, secret.HasPassword(text), text)
+	}
+}
+
+func FuzzHasPassword(f *testing.F) {
+	f.Add("lock:", "ann", "ses/ame")
+	f.Fuzz(func(t *testing.T, before, user, password string) {
+		u := url.URL{Scheme: "postgres", User: url.UserPassword(user, password+"x"), Host: "db"}
+		assert.True(t, secret.HasPassword(before+u.String()))
+	})
 }

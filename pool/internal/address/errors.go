@@ -10,6 +10,8 @@ import (
 var (
 	errNoScheme = errors.New("has an @ but no scheme: write redis://:PASSWORD@host:port, and a comma in the password as %2C")
 
+	errVerification = errors.New("a URL cannot configure TLS verification: remove that part, and use WithTLSConfig, or the command's --tls-ca and related flags")
+
 	// setting matches an option in a connection string of StackExchange.Redis, which Azure shows.
 	setting = regexp.MustCompile(`(^|[,;])\w+=`)
 	// comment matches a # that begins no fragment of a URL.
@@ -60,8 +62,8 @@ func likelyCause(s string, parseErr error) error {
 		return causeWithoutScheme(s, parseErr)
 	case strings.Contains(scheme, "sentinel") && !sentinelURL.MatchString(s), strings.Contains(rest, "master_name="):
 		return errSentinelForm
-	case strings.Contains(rest, "ssl_cert_reqs="), strings.Contains(rest, "skip_verify="), strings.HasSuffix(rest, "#insecure"):
-		return errors.New("a URL cannot configure TLS verification: remove that part, and use WithTLSConfig, or the command's --tls-ca and related flags")
+	case strings.Contains(rest, "ssl_cert_reqs="), strings.HasSuffix(rest, "#insecure"):
+		return errVerification
 	case !isSocketPath && strings.ContainsAny(userInfo, "/?#"):
 		return errors.New("in a password, write / as %2F, ? as %3F and # as %23")
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -37,7 +38,7 @@ func ParsePage(reply any) (cursor string, keys []string, err error) {
 		if !ok {
 			return "", nil, errScan
 		}
-		if len(key) <= scripts.MaxKey && !strings.HasPrefix(string(key), scripts.Reserved) {
+		if len(key) <= scripts.MaxKey && !strings.HasPrefix(string(key), scripts.Reserved) && !secret.HasPassword(string(key)) {
 			keys = append(keys, string(key))
 		}
 	}
