@@ -62,6 +62,20 @@ func TestALockWithALongerPauseSaysSoOnce(t *testing.T) {
 	})
 }
 
+func TestTheLogSaysThatANodeNotifiesWaitersAgain(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		acquired(t, plainLocker(t, c, c.Addrs()), job, redlock.WithAutoRenew(true))
+		c.Node(0).SetError("NOPERM no channel", "SUBSCRIBE")
+		time.AfterFunc(5*time.Second, func() { c.Node(0).SetError("") })
+
+		assert.Regexp(t, `^.*cannot notify waiters.*\n.*INFO.*notifies waiters again.*\n$`, logDuring(t, c, func(l *redlock.Locker) {
+			_, err := l.Acquire(t.Context(), job, redlock.WithMaxWait(2*time.Minute))
+			require.ErrorIs(t, err, redlock.ErrTaken)
+		}))
+	})
+}
+
 func TestABurstOfLossesTakesAFewLinesThatCountThemAll(t *testing.T) {
 	for _, closesAfter := range []time.Duration{10 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

@@ -259,6 +259,23 @@ func idle(ctx context.Context, _ *redlock.Lock) error {
 	return nil
 }
 
+func TestACandidateThatHasLoggedAFailureLogsItsElection(t *testing.T) {
+	synctest.Test(harness.Parallel(t), func(t *testing.T) {
+		var logged strings.Builder
+		c := harness.NewCluster(t, 1)
+		log := slog.New(slog.NewTextHandler(&logged, nil))
+		l := harness.NewLocker(t, c, redlock.WithLogger(log))
+		c.Node(0).SetError(noAuth)
+		time.AfterFunc(10*time.Second, func() { c.Node(0).SetError("") })
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.NoError(t, leader.Run(ctx, l, harness.Job, idle))
+		require.NoError(t, l.Close())
+		assert.Regexp(t, `(?s)not leading.*INFO msg=leading`, logged.String())
+	})
+}
+
 // It is not parallel, because it redirects the default logger.
 func TestACandidateThatNeverCouldCompeteSaysWhy(t *testing.T) {
 	for lines, opts := range map[int][]redlock.Option{2: {harness.WithDefaultLogger()}, 0: nil} {
