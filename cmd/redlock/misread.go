@@ -2,10 +2,8 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"log/slog"
 	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"unicode"
@@ -13,7 +11,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/redquorum/go-redlock/internal/base/errtext"
-	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/settings"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -63,67 +60,12 @@ func oddity(text string) string {
 	return ""
 }
 
-// rejectFlagsAsValues returns an error for a flag that has become the value of another, as in "--owner $UNSET --once 50s".
-// That flag would be lost, and its own value, which may be a password, would be locked as a name.
-func rejectFlagsAsValues(c *cli.Command) error {
-	isFlag := func(value string) bool { return strings.HasPrefix(value, "--") || spellsFlag(c, value) }
-	for _, f := range slices.Concat(c.Flags, c.Root().Flags) {
-		flag := f.Names()[0]
-		value, _ := c.Value(flag).(string)
-		if isFlag(value) || (flag == flagName && slices.ContainsFunc(c.StringSlice(flag), isFlag)) {
-			return usage("--%s: the value is another flag (not shown, as it may have a password); the intended value may be an empty variable without quotes", flag)
-		}
-	}
-	return nil
-}
-
 func warnOfOddPrefixes(c *cli.Command, log *slog.Logger) {
 	for _, flag := range []string{settings.KeyPrefix, settings.Previous + settings.KeyPrefix} {
 		if why := oddity(c.String(flag)); why != "" {
 			log.Warn("using a key prefix that "+why, "flag", "--"+flag)
 		}
 	}
-}
-
-// spellsFlag reports whether a value is one of the command's flags. A short flag may be joined to its
-// own value or to more flags, as in -w5.
-func spellsFlag(c *cli.Command, value string) bool {
-	long, dashed := flagIn(c, value)
-	return dashed && (long != "" || splitShortFlags(slices.Concat(c.Flags, c.Root().Flags), value) != nil)
-}
-
-// rejectPasswords returns an error for a name or a pattern with a password. It comes before any message that shows them.
-func rejectPasswords(c *cli.Command, words []string) error {
-	if !slices.ContainsFunc(words, secret.HasPassword) {
-		return nil
-	}
-	return usage("%s: an argument includes a password (not shown), and would be taken for a name; "+
-		"put quotes around a list of nodes, and set variables before the word redlock", c.Name)
-}
-
-// rejectProgramsAmongNames returns an error if a name after the first is that of a program. As in flock(1), the command
-// may be meant to begin there, and the "--" to be one of its own arguments.
-func rejectProgramsAmongNames(names []string) error {
-	for _, name := range names[min(len(names), 1):min(len(names), examinedNames)] {
-		if isProgram(name) {
-			word := errtext.Elide(name, errtext.MaxWord)
-			return usage(`run: nothing was run, because %q is both a name to lock and a program; `+
-				`to run it, write "NAME -- %s …"; to lock it, write "--%s %s"`, word, word, flagName, word)
-		}
-	}
-	return nil
-}
-
-// isProgram also looks where the short PATH of cron does not.
-func isProgram(name string) bool {
-	dirs := []string{""}
-	if !strings.Contains(name, "/") {
-		dirs = append(dirs, "/usr/local/bin/", "/usr/local/sbin/", "/usr/bin/", "/usr/sbin/", "/bin/", "/sbin/", "/snap/bin/")
-	}
-	return slices.ContainsFunc(dirs, func(dir string) bool {
-		_, err := exec.LookPath(dir + name)
-		return err == nil || errors.Is(err, exec.ErrDot)
-	})
 }
 
 // examinedNames bounds the work for a glob, which can give thousands. The library refuses more different names.
@@ -151,8 +93,6 @@ func doubtAbout(c *cli.Command, names []string, i int) string {
 		return "looks like a flag; a flag begins with two plain hyphens"
 	case name == "true", name == "false": // "--no-guard false" turns the guard off.
 		return "looks like the value of a flag; write such values as in --fence=false"
-	case strings.HasPrefix(name, settings.VariablePrefix) && strings.Contains(name, "="):
-		return "looks like a variable; set variables before the word redlock"
 	case i == 0 && c.IsSet(settings.KeyPrefix) && c.String(settings.KeyPrefix) == "" && strings.HasSuffix(name, ":"):
 		return "looks like the key prefix; put no space after --key-prefix="
 	}

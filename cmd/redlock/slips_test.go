@@ -26,12 +26,17 @@ func TestAProgramAmongTheNamesIsRefusedUnlessItIsMeantAsOne(t *testing.T) {
 		return program(t.Context(), env, append(strings.Fields("run "+names), "--", "/bin/sh", "-c", `echo $REDLOCK_NAME`)...)
 	}
 
-	for _, names := range []string{"migrate kubectl exec db-0", "a b kubectl", "migrate " + dir + "/kubectl", "--shared migrate env"} {
+	for _, names := range []string{
+		"migrate kubectl exec db-0", "a b kubectl", "migrate " + dir + "/kubectl", "--shared migrate env",
+		"--name migrate kubectl exec db-0", "migrate ./missing.sh",
+	} {
 		status, out, errs := lock(names)
 		assert.Equal(t, exitRunUsage, status, names)
 		assert.Empty(t, out, names)
 		assert.Regexp(t, `to run it, write "NAME -- .*to lock it, write "--name `, errs)
 	}
+	_, _, errs := lock("migrate kubectl exec -it db-0")
+	assert.Contains(t, errs, `put "--" before the command`)
 	assert.Zero(t, cluster.Node(0).Commands())
 
 	for _, names := range []string{"kubectl migrate", "migrate --name kubectl", "--name migrate --name kubectl"} {
@@ -47,7 +52,13 @@ func TestNoSlipStoresOrShowsAPassword(t *testing.T) {
 		{"", "run redis://:sesame@a:1 job"},
 		{"", "run job --name redis://sesame@a"},
 		{"", "run REDLOCK_PASSWORD=sesame job"},
+		{"", "run job API_TOKEN=sesame"},
+		{"", "run job -a4sesame"},
+		{"", "run --try job -- PGPASSWORD=sesame"},
 		{"", "run migrate psql postgres://ann:sesame@db/shop"},
+		{"", "exporter --listen redis://:sesame@a:1"},
+		{"REDLOCK_PASSWORD=open-sesame", "run job open-sesame"},
+		{"REDLOCK_PASSWORD=open-sesame", "run --owner open-sesame job"},
 		{"", "run --owner --password sesame job"},
 		{"", "run --owner redis://:sesame@a:1 job"},
 		{"", "run --permits 2 redis://:sesame@a:1"},
@@ -67,8 +78,8 @@ func TestNoSlipStoresOrShowsAPassword(t *testing.T) {
 		env := append(strings.FieldsFunc(test.variable, func(rune) bool { return false }), "REDLOCK_NODES="+cluster.Addrs()[0])
 
 		status, out, errs := program(t.Context(), env, args...)
-		assert.Contains(t, []int{exitUsage, exitRunUsage}, status, test)
-		assert.Contains(t, errs, "password", test)
+		assert.Contains(t, []int{exitUsage, exitRunUsage, exitNotFound}, status, test)
+		assert.Regexp(t, `password|variable|before the command|a program`, errs, test)
 		assert.NotContains(t, out+errs, "sesame", test)
 	}
 	assert.Zero(t, cluster.Node(0).Commands())

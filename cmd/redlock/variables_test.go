@@ -24,7 +24,7 @@ func TestEveryUnknownVariableGetsAWarningWithoutItsValue(t *testing.T) {
 	} {
 		_, out, errs := program(t.Context(), []string{entry}, "list")
 		assert.Empty(t, out, entry)
-		assert.Regexp(t, `^[^\n]*"ignoring an unknown variable" variable=`+shown+"\nredlock: no nodes", errs)
+		assert.Regexp(t, `^[^\n]*"an unknown variable has no effect" variable=`+shown+"\nredlock: no nodes", errs)
 	}
 }
 
@@ -40,7 +40,9 @@ func TestTheVariablesOfRunAndOfKubernetesGetNoWarning(t *testing.T) {
 func TestAVariableThatAsksForTLSIsRefusedBesideAPlainAddress(t *testing.T) {
 	cluster := redlocktest.Start(t, 1)
 	plain := "--nodes " + cluster.Addrs()[0]
-	for _, entry := range []string{"REDLOCK_TLS=true", "REDLOCK_SSL=1", "REDLOCK_REDIS_TLS_ENABLED=yes", "REDLOCK_TLS_CA_FILE=/ca", "redlock_use_ssl=on"} {
+	for _, entry := range []string{
+		"REDLOCK_TLS=true", "REDLOCK_SSL=1", "REDLOCK_REDIS_TLS_ENABLED=yes", "REDLOCK_CA_CERT=/ca", "redlock_use_ssl=on", "REDLOCK_SCHEME=rediss",
+	} {
 		status, _, errs := program(t.Context(), []string{entry, "REDLOCK_PASSWORD=sesame"}, strings.Fields(plain+" list")...)
 		assert.Equal(t, exitUsage, status, entry)
 		assert.Contains(t, errs, "would not be encrypted", entry)

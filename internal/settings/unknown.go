@@ -52,7 +52,7 @@ func isServiceLink(name, value string) bool {
 
 func (s *Source) warnOfUnknownVariables(log *slog.Logger) {
 	for _, v := range s.unknown {
-		log.Warn("ignoring an unknown variable", "variable", v.name)
+		log.Warn("an unknown variable has no effect", "variable", v.name)
 	}
 }
 
@@ -63,9 +63,10 @@ func (v unknownVariable) asksForTLS(previous bool) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(wanted, word) })
 	}
 
-	isOff := slices.Contains([]string{"", "0", "f", "false", "n", "no", "off", "none", "disable", "disabled"}, strings.ToLower(TrimStray(v.value)))
-	isNegated := has("NO", "DISABLE", "DISABLED")
-	return has("TLS", "SSL", "SSLMODE") && !isOff && !isNegated && has("PREVIOUS") == previous
+	value := strings.ToLower(TrimStray(v.value))
+	isOff := slices.Contains([]string{"", "0", "f", "false", "n", "no", "off", "none", "disable", "disabled"}, value)
+	isAboutTLS := has("TLS", "MTLS", "SSL", "SSLMODE", "CA", "CACERT", "CERT") || strings.HasPrefix(value, "rediss")
+	return isAboutTLS && !isOff && !has("NO", "DISABLE", "DISABLED") && has("PREVIOUS") == previous
 }
 
 // checkPlaintext refuses a list that would send its password in the clear, although a variable asks for TLS. A

@@ -53,9 +53,10 @@ var password = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(strings.Join([]string{
 		`://[^/?#@\s]*:[^/?#@\s]+@`,                                       // any URL with user:password@
 		`(?i:\b(rediss?|valkeys?|unix)(\+\w+)?)://([^/\s]\S*)@`,           // ours, where a lone word is the password
+		`(^|\s)(default)?:[^@\s]+@[\w.-]+:\d`,                             // ours without its scheme
 		`:[^@\s]+@(tcp|unix)\(`,                                           // the data source of a MySQL driver
 		`(^|[\s?&;,])-{0,2}(?i:(sentinel_)?(password|passwd|pwd))=[^\s&]`, // a parameter or a flag
-		`\b[A-Z_]*(PASSWORD|PASSWD|REDISCLI_AUTH)=\S`,                     // a variable
+		`\b([A-Z_]*PASSWORD|([A-Z]+_)*(PASS|PASSWD|PWD|AUTH|SECRET))=\S`,  // a variable
 	}, "|"))
 })
 
@@ -63,7 +64,9 @@ var password = sync.OnceValue(func() *regexp.Regexp {
 func HasPassword(text string) bool {
 	// Most names must not cost a regular expression.
 	mayHave := strings.Contains(text, "=") || (strings.Contains(text, "@") && strings.Contains(text, ":"))
-	return mayHave && password().MatchString(text)
+
+	// The tag and digest of an image, as in docker://alpine:3@sha256:…, look like a login.
+	return mayHave && password().MatchString(strings.ReplaceAll(text, "@sha256:", "/"))
 }
 
 // Cleaned returns the error of a node, or of dialling it, without secrets.

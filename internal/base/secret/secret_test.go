@@ -85,13 +85,14 @@ func TestAPasswordIsToldFromAnOrdinaryName(t *testing.T) {
 		"redis://:sesame@host", "REDISS://sesame@host", "redis://:ses/ame@host", "redis+sentinel://a/m?sentinel_password=sesame",
 		"unix://:sesame@/tmp/redis.sock", "--url=postgres://ann:sesame@db/shop", "ann:sesame@tcp(db:3306)/shop",
 		"--password=sesame", "host=db password=sesame", "Server=db;Pwd=sesame", "lock: REDLOCK_PASSWORD=sesame", "PGPASSWORD=sesame",
+		"app:DB_PASS=sesame", "MYSQL_PWD=sesame", ":sesame@host:6379", "default:sesame@host:6379",
 	} {
 		assert.True(t, secret.HasPassword(text), text)
 	}
 	for _, text := range []string{
 		"", "redis://host:6379/0", "https://host:8443/@ann", "https://host/a?to=ann@host&at=1:2", "ssh://git@host:22/repo",
 		"user:ann@example.com:42", "unix:///run/user@1/redis.sock", "password-reset:42", "reset_password=42", "password=", "app=a,env=b:",
-		"REDLOCK_PASSWORD_FILE=/run/secret",
+		"REDLOCK_PASSWORD_FILE=/run/secret", "BYPASS=1", "docker://alpine:3.20@sha256:abc", "default:ann@example.com",
 	} {
 		assert.False(t, secret.HasPassword(text), text)
 	}
