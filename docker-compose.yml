@@ -34,16 +34,16 @@ version: "3.4" # the plugin ignores it; docker-compose 1.29 needs it for the x- 
 services:
   node1:
     <<: *node
-    ports: ["127.0.0.1:${REDLOCK_PORT_1:-6381}:6379"]
+    ports: ["127.0.0.1:${NODE_PORT_1:-6381}:6379"]
   node2:
     <<: *node
-    ports: ["127.0.0.1:${REDLOCK_PORT_2:-6382}:6379"]
+    ports: ["127.0.0.1:${NODE_PORT_2:-6382}:6379"]
   node3:
     <<: *node
-    ports: ["127.0.0.1:${REDLOCK_PORT_3:-6383}:6379"]
+    ports: ["127.0.0.1:${NODE_PORT_3:-6383}:6379"]
   node4:
     <<: *node
-    ports: ["127.0.0.1:${REDLOCK_PORT_4:-6384}:6379"]
+    ports: ["127.0.0.1:${NODE_PORT_4:-6384}:6379"]
   node5:
     <<: *node
-    ports: ["127.0.0.1:${REDLOCK_PORT_5:-6385}:6379"]
+    ports: ["127.0.0.1:${NODE_PORT_5:-6385}:6379"]

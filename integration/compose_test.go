@@ -58,7 +58,7 @@ func runQuickStart(t *testing.T, root string, command []string, image string) {
 	for i := range 5 {
 		number, err := port.Reserve("127.0.0.1")
 		require.NoError(t, err)
-		env = append(env, fmt.Sprintf("REDLOCK_PORT_%d=%d", i+1, number))
+		env = append(env, fmt.Sprintf("NODE_PORT_%d=%d", i+1, number))
 		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(number))
 	}
 	compose := func(target string) (string, error) {

@@ -107,3 +107,32 @@ func FuzzSplitAddresses(f *testing.F) {
 		assert.Equal(t, addrs, again)
 	})
 }
+
+func FuzzNoAddressOfAListVanishes(f *testing.F) {
+	for _, first := range []string{"redis://a?protocol=3", "redis+cluster://a,b?pool_size=5", "unix:///a?client_name=my+app", "redis://a?conn_max_lifetime=1&max_conn_age="} {
+		for separator := range uint8(4) {
+			f.Add(first, separator)
+		}
+	}
+
+	f.Fuzz(func(t *testing.T, first string, separator uint8) {
+		if _, err := pool.ParseAddress(first); err != nil || !strings.Contains(first, "?") {
+			return
+		}
+		const last = "redis://last:1?protocol=3"
+		addrs, err := pool.SplitAddresses(first + []string{",", " ", ";", "\n"}[separator%4] + last)
+		if err == nil {
+			assert.Equal(t, last, addrs[len(addrs)-1])
+		}
+	})
+}
+
+func TestAListOfURLsWithParametersKeepsAllItsNodes(t *testing.T) {
+	const list = "redis://a?protocol=3,redis://b?protocol=3 c:1"
+	addrs, err := pool.SplitAddresses(list)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"redis://a?protocol=3", "redis://b?protocol=3", "c:1"}, addrs)
+
+	_, err = pool.ParseAddress(list)
+	require.Error(t, err)
+}

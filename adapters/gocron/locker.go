@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/config"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -43,13 +44,18 @@ func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	job = strings.Clone(job) // It is remembered for the minimum hold.
 	s := &l.settings
-	l.warnIfDueTooSoon(ctx, job)
+	shown := job
+	if secret.HasPassword(job) { // Acquire refuses it.
+		shown = "(not shown)"
+	} else {
+		l.warnIfDueTooSoon(ctx, job)
+	}
 
 	lock, err := s.locker.Acquire(ctx, job, append(s.jobOptions(), config.Scheduled())...)
 	if err != nil {
 		// gocron cancels ctx when it shuts down or removes the job, which is no failure.
 		if !errors.Is(err, redlock.ErrTaken) && ctx.Err() == nil {
-			s.logger.ErrorContext(ctx, "job skipped: cannot acquire its lock", "job", job, "reason", err)
+			s.logger.ErrorContext(ctx, "job skipped: cannot acquire its lock", "job", shown, "reason", err)
 		}
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package redlockgocron_test
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -277,5 +278,19 @@ func TestALockerAndAnElectorOutliveTheNamesOfTheirCaller(t *testing.T) {
 		_, err = jobs.Lock(t.Context(), "report")
 		require.ErrorIs(t, err, redlock.ErrTaken)
 		assert.Equal(t, []slog.Level{slog.LevelWarn}, s.logged(), "the job is due again too soon")
+	})
+}
+
+func TestAJobWithAPasswordInItsNameIsRefusedWithoutShowingIt(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, s *scene) {
+		var log strings.Builder
+		l, err := redlockgocron.NewLocker(s.connect(), time.Minute, redlockgocron.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		require.NoError(t, err)
+		for range 2 {
+			_, err = l.Lock(t.Context(), "sync postgres://ann:sesame@db/shop")
+			require.ErrorIs(t, err, redlock.ErrConfig)
+		}
+		assert.Contains(t, log.String(), "includes a password")
+		assert.NotContains(t, log.String(), "sesame")
 	})
 }

@@ -64,11 +64,13 @@ func (a *Admin) BreakForeign(ctx context.Context, s *Status) error { return a.br
 // Breakable returns the [ErrNoTTL], [ErrWrongType] or [ErrForeign] with which [Admin.Break] refuses the status, or nil.
 // It lets a tool refuse before it asks its user.
 func (s Status) Breakable() (err error) {
+	if s.holdsOtherData() {
+		return errtext.Wrap(ErrWrongType, "%q was not broken: its key is no lock, but holds other data", s.Name)
+	}
+
 	doomed := s.doomed()
 	for i := range s.Nodes {
 		switch n := &s.Nodes[i]; {
-		case s.State == StateUnknown && len(doomed) == 0 && refusal.Of(n.Err) == refusal.WrongType:
-			return errtext.Wrap(ErrWrongType, "%q was not broken: its key is no lock, but holds other data", s.Name)
 		case !n.Held || doomed[n.Token()].on == 0:
 		case n.TTL == Forever:
 			return noTTL(s.Name)
@@ -77,6 +79,17 @@ func (s Status) Breakable() (err error) {
 		}
 	}
 	return err
+}
+
+// holdsOtherData reports whether so many nodes have a key that cannot be a lock's that the others are no quorum.
+func (s *Status) holdsOtherData() bool {
+	others := len(s.Nodes)
+	for i := range s.Nodes {
+		if refusal.Of(s.Nodes[i].Err) == refusal.WrongType {
+			others--
+		}
+	}
+	return s.State == StateUnknown && others < s.Quorum
 }
 
 func noTTL(name string) error {

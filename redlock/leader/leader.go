@@ -72,7 +72,7 @@ func Run(ctx context.Context, locker *redlock.Locker, name string, lead func(ctx
 		config.Exclusive("leadership"), config.CallsAgain(),
 	}, opts...)
 
-	c := candidate{locker: set, name: name, logging: make(chan struct{}, 1)}
+	c := candidate{locker: set, name: name, failures: make(logSlot, 1), elections: make(logSlot, 1)}
 	err := c.compete(ctx, locker, lead, opts)
 	c.awaitLog() // If this were deferred, a logger that blocks would hold up a panic of lead.
 	return err
@@ -111,7 +111,7 @@ func (c *candidate) compete(ctx context.Context, locker *redlock.Locker, lead fu
 		// A standby is no news for a logger that the program has not chosen.
 		standsBy := set.Logger == config.DefaultLogger && errors.Is(err, redlock.ErrTaken)
 		if err = cmp.Or(failed, err); err != nil && !standsBy {
-			c.log(err)
+			c.log(err, failed == nil)
 		}
 		select {
 		case <-time.After(pause):
@@ -130,8 +130,9 @@ type candidate struct {
 	competed   bool          // it has led, or others were ahead of it
 	failure    error         // the latest permanent failure
 	quietUntil time.Duration // the default logger gets nothing before then
-	isLogged   bool          // the latest line says that it does not lead
-	logging    chan struct{} // is full while a line is being written
+	isLogged   bool          // the latest line says that it was not elected
+
+	failures, elections logSlot // Each kind has its own, so that good news displaces no failure.
 }
 
 // note takes the result of one call of Do.
@@ -145,10 +146,10 @@ func (c *candidate) note(err error) {
 	}
 }
 
-// log reports why the candidate does not lead, and never blocks.
-func (c *candidate) log(err error) {
-	logger := c.locker.Logger
-	if logger == config.DefaultLogger {
+// log reports why the candidate does not lead, and never blocks. A new term is no proof that a failure of
+// lead itself has ended, so only that of an election gets a line for its end.
+func (c *candidate) log(err error, ofElection bool) {
+	if c.locker.Logger == config.DefaultLogger {
 		now := c.locker.Clock.Elapsed()
 		if now < c.quietUntil {
 			return
@@ -156,31 +157,37 @@ func (c *candidate) log(err error) {
 		c.quietUntil = now + time.Minute
 	}
 
-	c.isLogged = true
-	c.write(func() { logger.Warn("not leading", "name", c.name, "reason", err) })
+	c.isLogged = ofElection
+	c.failures.write(func() { c.locker.Logger.Warn("not leading", "name", c.name, "reason", err) })
 }
 
 // logElection ends the failure that the log has last reported.
 func (c *candidate) logElection() {
 	if c.isLogged {
-		c.isLogged = false
-		c.write(func() { c.locker.Logger.Info("leading", "name", c.name) })
+		c.isLogged, c.quietUntil = false, 0
+		c.elections.write(func() { c.locker.Logger.Info("leading", "name", c.name) })
 	}
 }
 
-func (c *candidate) write(line func()) {
+// awaitLog waits until the last lines are written. No further line is written afterwards.
+func (c *candidate) awaitLog() {
+	c.failures <- struct{}{}
+	c.elections <- struct{}{}
+}
+
+// A logSlot is full while a line is being written.
+type logSlot chan struct{}
+
+func (s logSlot) write(line func()) {
 	select {
-	case c.logging <- struct{}{}:
+	case s <- struct{}{}:
 		go func() {
 			line()
-			<-c.logging
+			<-s
 		}()
-	default: // A pause follows each failure, so only a logger that stalls loses any.
+	default: // Lines are at least a second apart, so only a logger that stalls loses any.
 	}
 }
-
-// awaitLog waits until the last line is written. No further line is written afterwards.
-func (c *candidate) awaitLog() { c.logging <- struct{}{} }
 
 // result is what Run returns when its context has ended.
 func (c *candidate) result() error {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -51,22 +52,37 @@ func WithoutAssignment(value string) string {
 // password matches the forms in which a slip brings a password into a name, a label or a key prefix.
 var password = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(strings.Join([]string{
-		`://[^/?#@\s]*:[^/?#@\s]+@`,                                       // any URL with user:password@
-		`(?i:\b(rediss?|valkeys?|unix)(\+\w+)?)://([^/\s]\S*)@`,           // ours, where a lone word is the password
-		`(^|\s)(default)?:[^@\s]+@[\w.-]+:\d`,                             // ours without its scheme
-		`:[^@\s]+@(tcp|unix)\(`,                                           // the data source of a MySQL driver
-		`(^|[\s?&;,])-{0,2}(?i:(sentinel_)?(password|passwd|pwd))=[^\s&]`, // a parameter or a flag
-		`\b([A-Z_]*PASSWORD|([A-Z]+_)*(PASS|PASSWD|PWD|AUTH|SECRET))=\S`,  // a variable
+		`://[^/?#@\s]*:[^/?#@\s]+@`, // any URL with user:password@
+		`(?i:\b(rediss?|valkeys?|unix)(\+\w+)?)://([^/\s]*|[^/\s]*:\d*[^\d/\s]\S*)@`, // ours, where a lone word is the password
+		`(^|\s)(default)?:[^@\s]+@[\w.-]+:\d`,                                        // ours without its scheme
+		`:[^@\s]+@(tcp|unix)\(`,                                                      // the data source of a MySQL driver
+		`(^|[\s?&;,])-{0,2}(?i:(sentinel_)?passw(or)?d)=[^\s&]`,                      // a parameter or a flag
+		`[?&;](?i:pwd)=[^\s&]`,                                                       // a connection string
+		`\b([A-Z_]*PASSWORD|([A-Z]+_)*(PASS|PASSWD|PWD|AUTH|SECRET))=\S`,             // a variable
 	}, "|"))
 })
 
 // HasPassword reports whether text has a URL with a password, or assigns one. A bare password looks like any word.
 func HasPassword(text string) bool {
-	// Most names must not cost a regular expression.
-	mayHave := strings.Contains(text, "=") || (strings.Contains(text, "@") && strings.Contains(text, ":"))
+	if !mayHavePassword(text) {
+		return false
+	}
 
 	// The tag and digest of an image, as in docker://alpine:3@sha256:…, look like a login.
-	return mayHave && password().MatchString(strings.ReplaceAll(text, "@sha256:", "/"))
+	return password().MatchString(strings.ReplaceAll(text, "@sha256:", "/"))
+}
+
+// mayHavePassword spares most names the regular expression, also those with an email address or a query.
+func mayHavePassword(text string) bool {
+	if _, after, found := strings.Cut(text, "@"); found && (strings.Contains(text, "://") || strings.ContainsAny(after, ":(")) {
+		return true
+	}
+	if !strings.Contains(text, "=") {
+		return false
+	}
+
+	lower := strings.ToLower(text)
+	return slices.ContainsFunc([]string{"pass", "pwd=", "auth=", "secret="}, func(word string) bool { return strings.Contains(lower, word) })
 }
 
 // Cleaned returns the error of a node, or of dialling it, without secrets.

@@ -93,6 +93,7 @@ func TestAPasswordIsToldFromAnOrdinaryName(t *testing.T) {
 		"", "redis://host:6379/0", "https://host:8443/@ann", "https://host/a?to=ann@host&at=1:2", "ssh://git@host:22/repo",
 		"user:ann@example.com:42", "unix:///run/user@1/redis.sock", "password-reset:42", "reset_password=42", "password=", "app=a,env=b:",
 		"REDLOCK_PASSWORD_FILE=/run/secret", "BYPASS=1", "docker://alpine:3.20@sha256:abc", "default:ann@example.com",
+		"redis://cache:6379/0/user:ann@example.com", "build pwd=/srv/app",
 	} {
 		assert.False(t, secret.HasPassword(text), text)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -45,8 +46,21 @@ func objectionTo(name string) error {
 	return nil
 }
 
+func isOfGoRedis(name string) bool {
+	return tunesGoRedis(name) || objectionTo(name) != nil || name == "conn_max_lifetime" || name == "max_conn_age"
+}
+
 // takeParameters removes those of go-redis from a query, and obeys the one that has a meaning here.
-func (a *Address) takeParameters(query url.Values) error {
+func (a *Address) takeParameters(query url.Values, rawQuery string) error {
+	// [Split] first tries a whole list as one address. Its other nodes must not vanish in a value that is ignored.
+	for parameter := range strings.SplitSeq(rawQuery, "&") {
+		escaped, value, _ := strings.Cut(parameter, "=")
+		name, _ := url.QueryUnescape(escaped) // The query has been parsed.
+		if isOfGoRedis(name) && (strings.ContainsFunc(value, isSeparator) || strings.Contains(value, "://")) {
+			return errors.New("a parameter seems to include further addresses; give each address by itself")
+		}
+	}
+
 	lifetime := cmp.Or(query.Get("conn_max_lifetime"), query.Get("max_conn_age"), "0")
 	if _, err := strconv.Atoi(lifetime); err == nil {
 		lifetime += "s"
@@ -62,7 +76,7 @@ func (a *Address) takeParameters(query url.Values) error {
 		if objection != nil && (len(values) > 1 || !isOff(name, values[0])) {
 			return objection
 		}
-		if objection != nil || tunesGoRedis(name) || name == "conn_max_lifetime" || name == "max_conn_age" {
+		if isOfGoRedis(name) {
 			query.Del(name)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/scripts"
 )
 
@@ -38,7 +37,7 @@ func ParsePage(reply any) (cursor string, keys []string, err error) {
 		if !ok {
 			return "", nil, errScan
 		}
-		if len(key) <= scripts.MaxKey && !strings.HasPrefix(string(key), scripts.Reserved) && !secret.HasPassword(string(key)) {
+		if len(key) <= scripts.MaxKey && !strings.HasPrefix(string(key), scripts.Reserved) {
 			keys = append(keys, string(key))
 		}
 	}
