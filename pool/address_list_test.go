@@ -133,6 +133,8 @@ func TestAListOfURLsWithParametersKeepsAllItsNodes(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"redis://a?protocol=3", "redis://b?protocol=3", "c:1"}, addrs)
 
-	_, err = pool.ParseAddress(list)
-	require.Error(t, err)
+	for _, one := range []string{list, "redis://a?protocol=3|b:1", "redis://a?protocol=3%2Credis%3A//b"} {
+		_, err = pool.ParseAddress(one)
+		require.ErrorContains(t, err, "further addresses")
+	}
 }

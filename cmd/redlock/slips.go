@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +21,12 @@ import (
 // rejectMisplacedValues returns an error for a password that has become the value of a flag, and for a flag that has, as
 // in "--owner $UNSET --once 50s". That flag would be lost, and its own value would be locked as a name.
 func rejectMisplacedValues(c *cli.Command) error {
+	for _, setting := range []string{settings.KeyPrefix, settings.Previous + settings.KeyPrefix} {
+		if variable := settings.Variable(setting); hasOwnPassword(os.Getenv(variable)) {
+			return usage("%s: the value includes a password (not shown), which does not belong there", variable)
+		}
+	}
+
 	isFlag := func(value string) bool { return strings.HasPrefix(value, "--") || spellsFlag(c, value) }
 	for _, f := range slices.Concat(c.Flags, c.Root().Flags) {
 		flag := f.Names()[0]
@@ -29,7 +36,7 @@ func rejectMisplacedValues(c *cli.Command) error {
 		switch {
 		case isFlag(value), flag == flagName && slices.ContainsFunc(c.StringSlice(flag), isFlag):
 			return usage("--%s: the value is another flag (not shown, as it may have a password); the intended value may be an empty variable without quotes", flag)
-		case secret.HasPassword(value), isStored && isOwnPassword(value):
+		case secret.HasPassword(value), isStored && hasOwnPassword(value):
 			return usage("--%s: the value includes a password (not shown), which does not belong there", flag)
 		}
 	}
@@ -43,16 +50,19 @@ func spellsFlag(c *cli.Command, value string) bool {
 	return dashed && (long != "" || splitShortFlags(slices.Concat(c.Flags, c.Root().Flags), value) != nil)
 }
 
-// isOwnPassword reports whether a word is the password of the nodes. A short one, such as "test", can be a name by chance.
-func isOwnPassword(word string) bool {
-	const shortest = 8
-	return len(word) >= shortest &&
-		(word == os.Getenv(settings.Variable(settings.Password)) || word == os.Getenv(settings.Variable(settings.Previous+settings.Password)))
+// hasOwnPassword reports whether a word is the password of the nodes, or includes one that is too long for a chance. A short
+// one, such as "test", can even be a whole name.
+func hasOwnPassword(word string) bool {
+	const shortestAsWhole, shortestAsPart = 8, 12
+	return slices.ContainsFunc([]string{settings.Password, settings.Previous + settings.Password}, func(setting string) bool {
+		password := os.Getenv(settings.Variable(setting))
+		return (len(password) >= shortestAsWhole && word == password) || (len(password) >= shortestAsPart && strings.Contains(word, password))
+	})
 }
 
 // rejectPasswords returns an error for a name or a pattern with a password. It comes before any message that shows them.
 func rejectPasswords(c *cli.Command, words []string) error {
-	if !slices.ContainsFunc(words, secret.HasPassword) && !slices.ContainsFunc(words, isOwnPassword) {
+	if !slices.ContainsFunc(words, secret.HasPassword) && !slices.ContainsFunc(words, hasOwnPassword) {
 		return nil
 	}
 	return usage("%s: an argument includes a password (not shown), and would be taken for a name; "+
@@ -76,19 +86,19 @@ func rejectCommandAmongNames(c *cli.Command) error {
 
 		program, _, _ := strings.Cut(word, " ") // The whole command may be in quotes.
 		isLockName := i == 0 && !c.IsSet(flagName)
-		// A glob, as in ./*.csv, begins with the first name.
-		isScript := isRelative(program) && (i == 0 || !isRelative(words[0]))
+		isScript := isScriptName(program) && (i == 0 || !isScriptName(words[0])) // A glob of scripts begins with the first name.
 		if !isLockName && !secret.HasPassword(program) && (isScript || isProgram(program)) {
 			program = errtext.Elide(program, errtext.MaxWord)
 			return usage(`run: nothing was run, because %q can be a name to lock or a program; `+
-				`to run it, write "NAME -- %s …"; to lock it, write "--%s %s"`, program, program, flagName, program)
+				`to run it, write "NAME -- %s …"; to lock it, write "--%s" before it`, program, program, flagName)
 		}
 	}
 	return nil
 }
 
-func isRelative(path string) bool {
-	return strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
+// isScriptName also covers a script that is missing, or not executable.
+func isScriptName(name string) bool {
+	return slices.Contains([]string{".sh", ".py", ".rb", ".pl"}, path.Ext(name))
 }
 
 // isProgram also looks where the short PATH of cron does not.
@@ -106,7 +116,8 @@ func isProgram(name string) bool {
 // withoutPasswordOfCommand returns the error of a command that was not found. That may be a variable, or a whole command line.
 func withoutPasswordOfCommand(command string, err error) error {
 	failed, ok := errors.AsType[*exec.Error](err)
-	if !ok || (!secret.HasPassword(command) && !strings.Contains(command, "=")) {
+	firstWord, _, _ := strings.Cut(command, "/")
+	if !ok || (!secret.HasPassword(command) && !hasOwnPassword(command) && !strings.ContainsAny(firstWord, "= ")) {
 		return err
 	}
 
@@ -114,5 +125,5 @@ func withoutPasswordOfCommand(command string, err error) error {
 	if inPath, ok := errors.AsType[*os.PathError](cause); ok {
 		cause = inPath.Err
 	}
-	return &exec.Error{Name: "not shown, as it may have a password; there is no shell, so set variables with env", Err: cause}
+	return &exec.Error{Name: "not shown, as it may have a password; there is no shell, so give each argument by itself, and variables to env", Err: cause}
 }

@@ -33,7 +33,7 @@ func TestAProgramAmongTheNamesIsRefusedUnlessItIsMeantAsOne(t *testing.T) {
 		status, out, errs := lock(names)
 		assert.Equal(t, exitRunUsage, status, names)
 		assert.Empty(t, out, names)
-		assert.Regexp(t, `to run it, write "NAME -- .*to lock it, write "--name `, errs)
+		assert.Regexp(t, `to run it, write "NAME -- .*to lock it, write "--name"`, errs)
 	}
 	_, _, errs := lock("migrate kubectl exec -it db-0")
 	assert.Contains(t, errs, `put "--" before the command`)
@@ -67,6 +67,7 @@ func TestNoSlipStoresOrShowsAPassword(t *testing.T) {
 		{"REDLOCK_KEY_PREFIX=lock: API_TOKEN=sesame", "check --prepare"},
 		{`REDLOCK_KEY_PREFIX="redis://:sesame@a:1"`, "list"},
 		{"", "--previous-nodes a:1 --previous-key-prefix redis://:sesame@a:1 list"},
+		{"REDLOCK_PASSWORD=open-the-sesame", "run job:open-the-sesame"},
 		{"", "inspect redis://:sesame@a:1"},
 		{"", "break --yes redis://:sesame@a:1"},
 		{"", "watch redis://:sesame@a:1"},

@@ -65,7 +65,8 @@ func (v unknownVariable) asksForTLS(previous bool) bool {
 
 	value := strings.ToLower(TrimStray(v.value))
 	isOff := slices.Contains([]string{"", "0", "f", "false", "n", "no", "off", "none", "disable", "disabled"}, value)
-	isAboutTLS := has("TLS", "MTLS", "USETLS", "SSL", "USESSL", "SSLMODE", "CA", "CACERT", "CERT") || strings.HasPrefix(value, "rediss")
+	isCertificate := has("CA", "CACERT", "CERT") && strings.ContainsAny(value, "/.")
+	isAboutTLS := has("TLS", "MTLS", "USETLS", "SSL", "USESSL", "SSLMODE") || isCertificate || strings.HasPrefix(value, "rediss")
 	return isAboutTLS && !isOff && !has("NO", "DISABLE", "DISABLED") && has("PREVIOUS") == previous
 }
 

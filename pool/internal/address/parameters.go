@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -56,7 +57,7 @@ func (a *Address) takeParameters(query url.Values, rawQuery string) error {
 	for parameter := range strings.SplitSeq(rawQuery, "&") {
 		escaped, value, _ := strings.Cut(parameter, "=")
 		name, _ := url.QueryUnescape(escaped) // The query has been parsed.
-		if isOfGoRedis(name) && (strings.ContainsFunc(value, isSeparator) || strings.Contains(value, "://")) {
+		if isOfGoRedis(name) && (strings.ContainsFunc(value, isSeparator) || slices.ContainsFunc(query[name], endsAHost)) {
 			return errors.New("a parameter seems to include further addresses; give each address by itself")
 		}
 	}
@@ -81,6 +82,11 @@ func (a *Address) takeParameters(query url.Values, rawQuery string) error {
 		}
 	}
 	return nil
+}
+
+// endsAHost reports whether a value has the colon of a scheme or a port, whatever separates it from the rest.
+func endsAHost(value string) bool {
+	return slices.ContainsFunc(strings.Split(value, ":")[1:], func(rest string) bool { return strings.IndexAny(rest, "/0123456789") == 0 })
 }
 
 // isOff reports whether a value leaves a refused parameter without effect.
