@@ -44,18 +44,13 @@ func NewLocker(locker *redlock.Locker, minHold time.Duration, opts ...Option) (*
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	job = strings.Clone(job) // It is remembered for the minimum hold.
 	s := &l.settings
-	shown := job
-	if secret.HasPassword(job) { // Acquire refuses it.
-		shown = "(not shown)"
-	} else {
-		l.warnIfDueTooSoon(ctx, job)
-	}
+	l.warnIfDueTooSoon(ctx, job)
 
 	lock, err := s.locker.Acquire(ctx, job, append(s.jobOptions(), config.Scheduled())...)
 	if err != nil {
 		// gocron cancels ctx when it shuts down or removes the job, which is no failure.
 		if !errors.Is(err, redlock.ErrTaken) && ctx.Err() == nil {
-			s.logger.ErrorContext(ctx, "job skipped: cannot acquire its lock", "job", shown, "reason", err)
+			s.logger.ErrorContext(ctx, "job skipped: cannot acquire its lock", "job", secret.Shown(job), "reason", err)
 		}
 		return nil, err
 	}
@@ -68,7 +63,7 @@ func (l *Locker) warnIfDueTooSoon(ctx context.Context, job string) {
 	s := &l.settings
 	if _, again := l.recent.LoadOrStore(job, struct{}{}); again {
 		s.logger.WarnContext(ctx, "job is due again within the minimum hold and may be skipped: shorten the hold, or give each job its own name",
-			"job", job, "min_hold", s.minHold)
+			"job", secret.Shown(job), "min_hold", s.minHold)
 		return
 	}
 	time.AfterFunc(s.minHold, func() { l.recent.Delete(job) })

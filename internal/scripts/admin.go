@@ -1,13 +1,12 @@
 package scripts
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/gomodule/redigo/redis"
 )
 
 // Inspect reads a lock's key, and those of its side keys that the server allows.
@@ -80,7 +79,7 @@ func ParseInspect(reply any) (Inspected, error) {
 	case isTTL:
 		key.Held, key.Value, key.TTL = true, string(value), ttl
 	case elements[1] == int64(ttlTrouble):
-		key.Err = redis.Error(printable(value))
+		key.Err = errors.New(printable(value))
 	case elements[1] != int64(ttlFree):
 		return Inspected{}, unexpected(inspect, reply)
 	}

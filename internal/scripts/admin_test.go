@@ -1,12 +1,12 @@
 package scripts_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -52,13 +52,13 @@ func TestInspect(t *testing.T) {
 			name:  "reports a key of the wrong type",
 			given: state{"a": alist, "b": mine + " for 1h0m0s"},
 			call:  inspect("a"),
-			want:  scripts.Inspected{Err: redis.Error(wrongType)},
+			want:  scripts.Inspected{Err: errors.New(wrongType)},
 		},
 		{
 			name:  "does not send what is too long for a token",
 			given: state{"a": long + " for 1h0m0s"},
 			call:  inspect("a"),
-			want:  scripts.Inspected{Err: redis.Error("WRONGTYPE a value of more than 256 bytes is no token")},
+			want:  scripts.Inspected{Err: errors.New("WRONGTYPE a value of more than 256 bytes is no token")},
 		},
 	})
 }

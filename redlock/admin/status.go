@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/redquorum/go-redlock/internal/base/secret"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/scripts"
@@ -222,12 +224,12 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 			s.FencingToken = max(s.FencingToken, uint64(key.Fence))
 			s.Nodes[node] = NodeStatus{
 				Addr: a.locker.Nodes[node].Name(), Held: key.Held, TTL: key.TTL,
-				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, key.Err), List: listOf(lists, node), token: secret.New(key.Value),
+				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, asReply(key.Err)), List: listOf(lists, node), token: secret.New(key.Value),
 			}
 			s.Nodes[node].ours = a.isOurs(node, key.Value)
 			// What follows the dot in other data may be a secret.
 			if s.Nodes[node].ours || token.HasDefaultOwner(key.Value) {
-				s.Nodes[node].Owner = token.Owner(key.Value)
+				s.Nodes[node].Owner = secret.Shown(token.Owner(key.Value))
 			}
 		}
 
@@ -251,3 +253,11 @@ func isToken(value string) bool {
 // forbiddenKey matches the refusal of one key, which is no failure of the node: SCAN also finds the
 // keys of other users.
 var forbiddenKey = regexp.MustCompile(`^NOPERM .* to access .*key`)
+
+// asReply lets the error that a script has passed on be classified like the server's own.
+func asReply(err error) error {
+	if err == nil {
+		return nil
+	}
+	return redis.Error(err.Error())
+}

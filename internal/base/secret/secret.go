@@ -72,6 +72,14 @@ func HasPassword(text string) bool {
 	return password().MatchString(strings.ReplaceAll(text, "@sha256:", "/"))
 }
 
+// Shown returns text that others have stored, unless it includes a password.
+func Shown(text string) string {
+	if HasPassword(text) {
+		return "(not shown)"
+	}
+	return text
+}
+
 // mayHavePassword spares most names the regular expression, also those with an email address or a query.
 func mayHavePassword(text string) bool {
 	if _, after, found := strings.Cut(text, "@"); found && (strings.Contains(text, "://") || strings.ContainsAny(after, ":(")) {
