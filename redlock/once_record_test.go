@@ -39,7 +39,7 @@ func TestALivingRunnerRestoresTheRecordOfItsRun(t *testing.T) {
 					require.NoError(t, err)
 					require.False(t, ran)
 
-					time.Sleep(window/2 + windowWait)
+					time.Sleep(window/2 + windowWait + 10*time.Millisecond) // A key that was restored ends as much later as it was on its way.
 					requireFree(t, c, job)
 				})
 			})

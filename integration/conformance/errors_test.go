@@ -51,7 +51,7 @@ func TestAPauseMatchesErrFailed(t *testing.T) {
 			require.ErrorIs(t, err, ours.ErrFailed)
 			require.ErrorAs(t, err, new(*ours.RedisError))
 			require.NotErrorAs(t, err, new(*ours.ErrTaken))
-			require.ErrorContains(t, err, "REDLOCK_NO_GUARD")
+			require.ErrorContains(t, err, "the pause ends by itself")
 		}
 		time.Sleep(18 * time.Second)
 		require.NoError(t, m.TryLock())
