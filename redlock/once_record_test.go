@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/slots"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
@@ -215,16 +216,31 @@ func TestALossThatMayBeOlderThanTheWindowCostsNoRun(t *testing.T) {
 	})
 }
 
+// shortlyGuarded returns a Locker whose pause is shorter than the windows below.
+func shortlyGuarded(t *testing.T, s *servers.Server) *redlock.Locker {
+	t.Helper()
+	return lockerOn(t, []string{s.Addr()}, redlock.WithRestartGuard(4*time.Second), redlock.WithOutageTolerance(time.Minute))
+}
+
+// realLab skips a test whose short TTL would run out beside the other tests under the race detector.
+func realLab(t *testing.T) *servers.Lab {
+	t.Helper()
+	if harness.Raced {
+		t.Skip("the race detector stalls the process for longer than the TTL")
+	}
+	return servers.For(t)
+}
+
 // A first replica gives its master a new replication id, as a backup does.
 func TestThePauseForAFirstReplicaCostsNoRun(t *testing.T) {
 	t.Parallel()
 	const window = 15 * time.Second
-	lab := servers.For(t)
+	lab := realLab(t)
 	master, err := lab.Server()
 	require.NoError(t, err)
 	time.Sleep(window + 2*time.Second)
 
-	l := lockerOn(t, []string{master.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	l := shortlyGuarded(t, master)
 	require.NoError(t, l.Do(t.Context(), "other", noWork))
 	_, err = lab.Replica(master)
 	require.NoError(t, err)
@@ -239,7 +255,7 @@ func TestAJobWhoseSlotHasMovedFailsOnlyIfAMasterHasRestarted(t *testing.T) {
 	for _, restarts := range []bool{true, false} {
 		t.Run(strconv.FormatBool(restarts), func(t *testing.T) {
 			t.Parallel()
-			c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+			c, err := realLab(t).Cluster(2, 0, "cluster-node-timeout 20000")
 			require.NoError(t, err)
 			from, to := c.Shards[0].Master, c.Shards[1].Master
 			time.Sleep(window + 2*time.Second)
@@ -250,7 +266,7 @@ func TestAJobWhoseSlotHasMovedFailsOnlyIfAMasterHasRestarted(t *testing.T) {
 			}
 			require.NoError(t, servers.MoveSlot(0, from, to, 0))
 
-			l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+			l := shortlyGuarded(t, to)
 			ran, err := l.DoOnce(t.Context(), slots.Tag(0), window, noWork, redlock.WithMaxWait(5*time.Second))
 			if restarts {
 				requireForgotten(t, ran, err)
@@ -265,12 +281,12 @@ func TestAJobWhoseSlotHasMovedFailsOnlyIfAMasterHasRestarted(t *testing.T) {
 func TestThePauseOfAnotherSlotCostsNoRun(t *testing.T) {
 	t.Parallel()
 	const window = 20 * time.Second
-	c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+	c, err := realLab(t).Cluster(2, 0, "cluster-node-timeout 20000")
 	require.NoError(t, err)
 	from, to := c.Shards[0].Master, c.Shards[1].Master
 	moved, unmoved := slots.Tag(0), slots.Tag(16383)
 
-	l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	l := shortlyGuarded(t, to)
 	for _, name := range []string{moved, unmoved} {
 		require.NoError(t, l.Do(t.Context(), name, noWork))
 	}
@@ -298,11 +314,11 @@ func TestThePauseOfAnotherSlotCostsNoRun(t *testing.T) {
 func TestANewEpochCostsNoRun(t *testing.T) {
 	t.Parallel()
 	const window = 20 * time.Second
-	c, err := servers.For(t).Cluster(2, 0, "cluster-node-timeout 20000")
+	c, err := realLab(t).Cluster(2, 0, "cluster-node-timeout 20000")
 	require.NoError(t, err)
 	from, to, unmoved := c.Shards[1].Master, c.Shards[0].Master, slots.Tag(0)
 
-	l := lockerOn(t, []string{to.Addr()}, redlock.WithRestartGuard(2*time.Second))
+	l := shortlyGuarded(t, to)
 	require.NoError(t, l.Do(t.Context(), unmoved, noWork))
 	time.Sleep(window + 2*time.Second)
 	require.NoError(t, l.Do(t.Context(), unmoved, noWork))

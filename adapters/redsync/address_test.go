@@ -46,7 +46,7 @@ func TestTheGuardsWorkOnAddresses(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, c *redlocktest.Cluster) {
 				locked(t, onAddresses(t, c, guard(8*time.Second)), redsync.WithTries(150))
 				require.NoError(t, c.Node(0).RestartEmpty())
-				require.ErrorIs(t, onAddresses(t, c, guard(8*time.Second)).NewMutex(job).TryLock(), pool.ErrRestarted)
+				require.ErrorIs(t, onAddresses(t, c, guard(8*time.Second)).NewMutex("other").TryLock(), pool.ErrRestarted)
 			})
 		})
 	}
