@@ -72,6 +72,9 @@ func HasPassword(text string) bool {
 	return password().MatchString(strings.ReplaceAll(text, "@sha256:", "/"))
 }
 
+// MayBeIn reports whether a setting's value has a password, or a second assignment, which may be of any secret.
+func MayBeIn(value string) bool { return HasPassword(value) || WithoutAssignment(value) != value }
+
 // Shown returns text that others have stored, unless it includes a password.
 func Shown(text string) string {
 	if HasPassword(text) {
