@@ -25,7 +25,9 @@ func inDatabaseOf(newTwin func() *redis.Client, database int, dial pool.DialFunc
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if !agrees.Load() {
 			twin := newTwin()
+			stop := context.AfterFunc(ctx, func() { _ = twin.Close() }) // A twin without deadlines would wait for ever.
 			info, err := twin.Do(ctx, "CLIENT", "INFO").Text()
+			stop()
 			_ = twin.Close() // The answer stands in any case.
 
 			if _, refused := errors.AsType[redis.Error](err); err != nil && !refused {

@@ -75,6 +75,9 @@ func (b *burial) run(ctx context.Context) error {
 		if isThorough || locker.Lists.Quorum(b.settled(now)) {
 			b.notePauses(ctx)
 		}
+		if round == 0 { // Giving up before the end of a due pause would not help, because the next break begins that wait anew.
+			giveUpAt = max(giveUpAt, b.dueEnd())
+		}
 		if b.isPaused() {
 			if err := b.requireNoReturn(ctx); err != nil {
 				return err

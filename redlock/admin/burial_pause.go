@@ -43,6 +43,10 @@ type pauseState struct {
 }
 
 func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
+	if f.Refusal != nil && f.Pause() == nil { // A reading that has failed does not show that a pause is over.
+		return
+	}
+
 	switch {
 	case !f.Due:
 		p.dueUntil = 0
@@ -53,10 +57,15 @@ func (p *pauseState) note(now time.Duration, f onlooker.Forecast) {
 		p.dueUntil = now + connpolicy.BreakWait
 	}
 
-	p.refusal = nil
-	if f.Pause() != nil {
-		p.refusal = f.Refusal
+	p.refusal = f.Refusal
+}
+
+// dueEnd returns when the break has waited for all pauses that are due.
+func (b *burial) dueEnd() (end time.Duration) {
+	for _, p := range b.pauses {
+		end = max(end, p.dueUntil)
 	}
+	return end
 }
 
 // pausing returns the nodes that were in a pause when they were last read.

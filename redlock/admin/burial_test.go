@@ -256,6 +256,34 @@ func TestABreakOutlastsThePauseThatAPromotedMasterHasYetToBegin(t *testing.T) {
 	})
 }
 
+func TestABreakOutlastsADuePauseOfAnyLength(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		operator, err := admin.New(c.Addrs(), redlock.WithDialer(c.Dial), redlock.WithFailoverGuard(2*time.Minute))
+		require.NoError(t, err)
+		defer operator.Close()
+		require.NoError(t, c.Node(0).FailOver())
+		time.Sleep(5 * time.Minute)
+
+		s, err := operator.Inspect(t.Context(), job)
+		require.NoError(t, err)
+		assert.Greater(t, took(func() { require.NoError(t, operator.Break(t.Context(), s)) }), 2*time.Minute)
+	})
+}
+
+func TestABreakTakesAFailedReadingForNoEndOfAPause(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 1)
+		operator := plainLocker(t, c)
+		require.NoError(t, c.Node(0).RestartEmpty())
+		s := inspected(t, operator)
+		time.AfterFunc(1500*time.Millisecond, func() { c.Node(0).SetError("BUSY a script is running", "TIME") })
+		time.AfterFunc(3500*time.Millisecond, func() { c.Node(0).SetError("") })
+
+		assert.Greater(t, took(func() { require.NoError(t, operator.Break(t.Context(), s)) }), 17*time.Second)
+	})
+}
+
 // No client writes a marker for the operator's key prefix, so a pause seems due.
 func TestABreakTakesNoSuccessorForAHolderThatHasReturned(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
