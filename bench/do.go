@@ -24,7 +24,7 @@ the libraries in many short rounds, calculates a ratio for each round, and repor
 Each figure is the median of %d runs, with the lowest and highest result in brackets. The runs of a row are about a minute apart, and
 each run uses new clients.`
 
-// doRuns is how often each row of Do is measured. The README quotes these rows, and a single run can be a tenth off.
+// doRuns is how often each row of Do and of the other interfaces is measured. The README quotes these rows, and a single run can be a tenth off.
 const doRuns = 5
 
 // doRows compare Do with the peers, in the setups that the README shows.
@@ -52,7 +52,7 @@ func doRows(five []string, round time.Duration) []*row {
 // doSubjects compare Do, on a Locker that open returns, with pairs: its own and the peers'.
 func doSubjects(goroutines int, addrs []string, open opener) []subject {
 	do := func(ctx context.Context, l locks, _ int) error {
-		return l.(*ours).locker.Do(ctx, freshName(), func(context.Context, *redlock.Lock) error { return nil })
+		return l.(*ours).locker.Do(ctx, freshName(), noWork)
 	}
 	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, open)}
 	for _, p := range peersOn(addrs, goroutines) {
@@ -63,7 +63,7 @@ func doSubjects(goroutines int, addrs []string, open opener) []subject {
 	return all
 }
 
-// repeatDo returns all runs of the rows that measure Do, and then the other rows.
+// repeatDo returns all runs of the rows that are repeated, and then the other rows.
 //
 // The runs take turns, so that a slow spell of the machine spoils only one run of each row. They come
 // first, because the rows with hung nodes pile up thousands of goroutines. Go never frees their
@@ -71,7 +71,7 @@ func doSubjects(goroutines int, addrs []string, open opener) []subject {
 func repeatDo(rows []*row) []*row {
 	var do, others []*row
 	for _, r := range rows {
-		if r.topic == topicDo {
+		if r.topic.isRepeated() {
 			do = append(do, r)
 		} else {
 			others = append(others, r)
@@ -116,7 +116,12 @@ func (r runs) addTo(t *table) {
 	}
 	for i, res := range all.results {
 		micros := r.each(func(o *outcome) float64 { return float64(o.results[i].median()) / float64(time.Microsecond) })
-		t.set(all.row.title, res.subject, "%s%s", boldIf(i == fastest, withRange(micros, 1)), res.failed())
+		switch {
+		case all.row.topic == topicDo || i == 0:
+			t.set(all.row.title, res.subject, "%s%s", boldIf(i == fastest, withRange(micros, 1)), res.failed())
+		case i == fastest: // These rows have few peers in common, so a column for each would be mostly empty.
+			t.set(all.row.title, "the fastest peer", "%s: %s%s", res.subject, withRange(micros, 1), res.failed())
+		}
 	}
 }
 
@@ -125,22 +130,14 @@ func withRange(figures []float64, decimals int) string {
 	return fmt.Sprintf("%.*f (%.*f–%.*f)", decimals, median(figures), decimals, slices.Min(figures), decimals, slices.Max(figures))
 }
 
-// doTable has a row for all runs of each row that measures Do.
-func doTable(outcomes []*outcome) table {
-	t := table{title: "Do", about: fmt.Sprintf(aboutDo, doRuns)}
-	var rows []*row
-	byRow := map[*row]runs{}
+// repeatedRuns returns the runs of each row that is repeated.
+func repeatedRuns(outcomes []*outcome) (all []runs) {
 	for _, o := range outcomes {
-		if o.row.topic != topicDo {
-			continue
+		if i := slices.IndexFunc(all, func(r runs) bool { return r[0].row == o.row }); i >= 0 {
+			all[i] = append(all[i], o)
+		} else if o.row.topic.isRepeated() {
+			all = append(all, runs{o})
 		}
-		if byRow[o.row] == nil {
-			rows = append(rows, o.row)
-		}
-		byRow[o.row] = append(byRow[o.row], o)
 	}
-	for _, r := range rows {
-		byRow[r].addTo(&t)
-	}
-	return t
+	return all
 }

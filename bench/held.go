@@ -20,7 +20,8 @@ import (
 
 const aboutHeld = `This table shows what it costs to keep many locks held. One process with GOMAXPROCS=1 holds all the locks, which have a TTL of 10 s,
 and renews them for %v. Rows that name no library are for go-redlock. redsync runs on rueidis, with one goroutine for each lock.
-Each goroutine starts at a random time, and extends its lock after each third of the TTL.
+Each goroutine starts at a random time, and extends its lock after each third of the TTL. go-redlock needs no goroutine for a lock
+from ` + "`Acquire`" + `. In the row with ` + "`Do`" + `, each lock has that of its caller.
 
 "Memory for each" is the growth of the live heap and the stacks, divided by the number of locks. CPU time is a percentage of one
 core, and that of the nodes is summed over all of them. "Kept" counts the locks that were still held at the end.`
@@ -33,6 +34,7 @@ type heldCase struct {
 	Nodes   []string
 	Count   int
 	Redsync bool
+	InDo    bool
 }
 
 // heldReport is what the holder prints at the end.
@@ -45,15 +47,16 @@ type heldReport struct {
 func manyHeld(ctx context.Context, n *nodes, quick bool, _ logf) (table, error) {
 	one, three := n.healthy[:1], n.healthy[:3]
 	cases := []heldCase{
-		{one, 10_000, false},
-		{one, 10_000, true},
-		{three, 10_000, false},
-		{three, 10_000, true},
-		{three, 100_000, false},
+		{Nodes: one, Count: 10_000},
+		{Nodes: one, Count: 10_000, InDo: true},
+		{Nodes: one, Count: 10_000, Redsync: true},
+		{Nodes: three, Count: 10_000},
+		{Nodes: three, Count: 10_000, Redsync: true},
+		{Nodes: three, Count: 100_000},
 	}
 	d := 2 * lockTTL
 	if quick {
-		cases, d = []heldCase{{three, 1000, false}, {three, 1000, true}}, lockTTL/2
+		cases, d = []heldCase{{Nodes: one, Count: 1000}, {Nodes: one, Count: 1000, InDo: true}, {Nodes: one, Count: 1000, Redsync: true}}, lockTTL/2
 	}
 	t := table{title: "Many held locks", about: fmt.Sprintf(aboutHeld, d)}
 	for _, c := range cases {
@@ -105,6 +108,9 @@ func watchHolder(ctx context.Context, t *table, c heldCase, d time.Duration) (er
 	if c.Redsync {
 		title += ", redsync"
 	}
+	if c.InDo {
+		title += ", in `Do`"
+	}
 	t.set(title, "memory for each", "%.2f kB", report.Heap/float64(c.Count)/1000)
 	t.set(title, "client's CPU", "%.1f %%", 100*report.CPU.Seconds()/d.Seconds())
 	t.set(title, "nodes' CPU", "%.1f %%", 100*(after.cpu-before.cpu)/d.Seconds())
@@ -127,10 +133,14 @@ func holdMany(ctx context.Context, order string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
+	acquire := l.wait
+	if c.InDo {
+		acquire = l.(*ours).holdInDo
+	}
 	all := make([]keptLock, c.Count)
 	empty := liveHeap()
 	if err := forEach(c.Count, func(i int) error {
-		k, err := l.wait(ctx, fmt.Sprint("held-", os.Getpid(), "-", i))
+		k, err := acquire(ctx, fmt.Sprint("held-", os.Getpid(), "-", i))
 		if err == nil {
 			all[i] = keep(ctx, k)
 		}
@@ -154,6 +164,25 @@ func holdMany(ctx context.Context, order string) (err error) {
 		_ = all[i].release(ctx) // What is lost or unconfirmed ends with its TTL.
 		return nil
 	}))
+}
+
+// holdInDo returns the lock of a call of Do, whose function waits until that lock ends.
+func (o *ours) holdInDo(ctx context.Context, name string) (held, error) {
+	locked, failed := make(chan *redlock.Lock, 1), make(chan error, 1)
+	go func() {
+		failed <- o.locker.Do(ctx, name, func(ctx context.Context, k *redlock.Lock) error {
+			locked <- k
+			<-ctx.Done()
+			return nil
+		})
+	}()
+
+	select {
+	case k := <-locked:
+		return ourLock{k}, nil
+	case err := <-failed:
+		return nil, err
+	}
 }
 
 // A keptLock is renewed until its release. Err says why it was lost.

@@ -34,7 +34,7 @@ import (
 )
 
 // pageRows matches the rows that users decide by, which docs/benchmarks.md shows.
-const pageRows = `^(do-.*|hung-.*|bad-server|rush|contention-1|tries|stalls|fleet|held)$`
+const pageRows = `^(do-.*|way-.*|hung-.*|bad-server|rush|contention-1|tries|stalls|fleet|held)$`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -272,7 +272,7 @@ func heading(node string, began time.Time, idle, quick bool) []string {
 		"goroutines, many pairs run at once, so each caller waits longer than the table shows.", "",
 		"A *peer* is one of the other libraries, and **the fastest peer in each row is bold**. A ratio in a peer's column compares it with",
 		"go-redlock: 2.00× means that the peer takes twice as long.", "",
-		"Only the table for `Do` combines several runs. In the other tables, expect times to vary by a quarter or more from run to run, and",
+		"Only the first two tables combine several runs. In the other tables, expect times to vary by a quarter or more from run to run, and",
 		"most ratios by up to a fifth.", "",
 		"The benchmark makes the garbage collector run after every 4 MB of allocations, as it does in a small program. Frequent collections",
 		"work against go-redlock, which allocates more than most of the other libraries. In a program with a larger heap, the ratios for 64",

@@ -315,19 +315,10 @@ func renewersAt(addrs []string) []subject {
 	return all
 }
 
-// ten are the names of one AcquireAll.
-func ten() []string {
-	names := make([]string, 10)
-	for i := range names {
-		names[i] = freshName()
-	}
-	return names
-}
-
 func oneByOne(ctx context.Context, l locks, _ int) error {
 	var got []held
 	var errs []error
-	for _, name := range ten() {
+	for _, name := range freshNames(10) {
 		k, err := l.try(ctx, name)
 		if err != nil {
 			errs = append(errs, err)
@@ -342,7 +333,7 @@ func oneByOne(ctx context.Context, l locks, _ int) error {
 }
 
 func allAtOnce(ctx context.Context, l locks, _ int) error {
-	k, err := l.(*ours).locker.TryAcquireAll(ctx, ten())
+	k, err := l.(*ours).locker.TryAcquireAll(ctx, freshNames(10))
 	if err != nil {
 		return err
 	}
@@ -400,7 +391,7 @@ func pairRows(n *nodes, quick bool) []*row {
 		rows = append(rows, r)
 		return r
 	}
-	for _, r := range doRows(five, shorter) {
+	for _, r := range append(doRows(five, shorter), interfaceRows(five[0], shorter)...) {
 		add(r)
 	}
 	for _, g := range []int{1, 64} {

@@ -203,10 +203,18 @@ func pair(ctx context.Context, l locks, name string) error {
 	return k.release(ctx)
 }
 
-// freshNames numbers names, so that none is used twice: a key that a fail-fast redsync left behind must not make it
+// namesUsed numbers names, so that none is used twice: a key that a fail-fast redsync left behind must not make it
 // fail later.
-var freshNames atomic.Int64
+var namesUsed atomic.Int64
 
 func freshName() string {
-	return string(strconv.AppendInt([]byte("bench-"), freshNames.Add(1)+1e9, 10))
+	return string(strconv.AppendInt([]byte("bench-"), namesUsed.Add(1)+1e9, 10))
+}
+
+func freshNames(n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = freshName()
+	}
+	return names
 }
