@@ -30,7 +30,7 @@ func rejectMisplacedValues(c *cli.Command) error {
 	isFlag := func(value string) bool { return strings.HasPrefix(value, "--") || spellsFlag(c, value) }
 	for _, f := range slices.Concat(c.Flags, c.Root().Flags) {
 		flag := f.Names()[0]
-		value, _ := c.Value(flag).(string)
+		value, _ := f.Get().(string)
 		isStored := flag == "owner" || strings.HasSuffix(flag, settings.KeyPrefix)
 
 		switch {

@@ -18,9 +18,11 @@ var (
 	comment = regexp.MustCompile(`(^|\s)#|#$`)
 	// variable matches the beginning of a placeholder, since a list is split at the spaces within one.
 	variable = regexp.MustCompile("\\B\\$|\\$[{(A-Z]|\\{\\{|^[%`]")
-	// repeatableEndpoint captures a host and port in a place where no password can be.
-	repeatableEndpoint = regexp.MustCompile(`^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]{1,255}:\d{1,5})(?:[/?#:,;][^@]*)?$`)
 )
+
+// repeatableEndpoint captures a host and port in a place where no password can be. It is compiled only
+// for an error, because that would delay the start of every program by a millisecond.
+const repeatableEndpoint = `^(?:[\w+-]+://(?:[^?#]*@)?)?([\w.-]{1,255}:\d{1,5})(?:[/?#:,;][^@]*)?$`
 
 // addressError returns the error for an address that the parser refused. Malformed text can have a
 // secret anywhere, so the error consists of fixed text and at most a host and port.
@@ -28,7 +30,7 @@ func addressError(s string, parseErr error) error {
 	if errors.Is(parseErr, errLongText) { // Searching such a text for mistakes would take long.
 		return fmt.Errorf("address: %w", parseErr)
 	}
-	if m := repeatableEndpoint.FindStringSubmatch(s); m != nil {
+	if m := regexp.MustCompile(repeatableEndpoint).FindStringSubmatch(s); m != nil {
 		return fmt.Errorf("address of %s: %w", m[1], likelyCause(s, parseErr))
 	}
 	return fmt.Errorf("address: %w", likelyCause(s, parseErr))
