@@ -1,6 +1,7 @@
 package scripts_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -45,5 +46,28 @@ func TestAnOfferNamesThePermitsThatWentToOthers(t *testing.T) {
 
 		require.Equal(q.t, scripts.Offered{Woken: []int{5}, Own: []int{}, Coming: hour}, offer(5))
 		require.Equal(q.t, scripts.Offered{Woken: []int{6, 8}, Own: []int{7}, Coming: hour}, offer(5, 6, 7, 8, 9), "5 is claimed, and 9 is spare")
+	})
+}
+
+func TestTheReleaseOfAPermitSaysWhetherAnybodyWantsIt(t *testing.T) {
+	onNodes(t, func(n *node) {
+		for _, inTheWay := range []string{"", "redlock:queue:%s/1..3", "redlock:called:%s/1..3", "redlock:queue:%s/1"} {
+			n := n.forTest(n.t)
+			permit := n.keys("s/1")
+			n.do("SET", permit[0], mine)
+			if inTheWay != "" {
+				key := fmt.Sprintf(inTheWay, n.prefix+"s")
+				n.do("ZADD", key, 1, "somebody 1 10")
+				n.t.Cleanup(func() { n.do("DEL", key) })
+			}
+
+			call := scripts.Release(permit, mine, 0).CallingNext(time.Second).OfPermit(scripts.SemaphoreKey(n.prefix+"s", 3))
+			reply, err := n.eval(n.conn, call)
+			require.NoError(n.t, err)
+			released, err := scripts.ParseRelease(reply, 1)
+			require.NoError(n.t, err)
+			require.Equal(n.t, scripts.Released{Deleted: 1, Unwanted: inTheWay == ""}, released, inTheWay)
+			require.Empty(n.t, n.state())
+		}
 	})
 }

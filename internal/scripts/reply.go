@@ -124,12 +124,20 @@ type Released struct {
 	Coming  time.Duration // by then all of them have come
 	// Deferred says that a reader is still listed, because the list could not be reached.
 	Deferred bool
+	// Unwanted says to a call from [Call.OfPermit] that [ReturnPermit] would find nothing to do.
+	Unwanted bool
 }
+
+// unwanted is the reply for that. It is UNWANTED in the Lua.
+const unwanted = -2
 
 // ParseRelease reads the reply to [Release] of keys keys.
 func ParseRelease(reply any, keys int) (Released, error) {
 	if reply == int64(-1) {
 		return Released{Deferred: true}, nil
+	}
+	if reply == int64(unwanted) && keys == 1 {
+		return Released{Deleted: 1, Unwanted: true}, nil
 	}
 
 	var released Released

@@ -10,7 +10,7 @@ import (
 
 func TestAcquireKeepsAKeyThatIsTakenBetweenItsCommands(t *testing.T) {
 	const rival = `local server = redis
-local redis = {call = function(command, key, ...)
+local redis = {pcall = server.pcall, call = function(command, key, ...)
   if command == 'SET' then server.call('SET', KEYS[2], 'rival', 'NX') end
   return server.call(command, key, ...)
 end}
