@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
@@ -107,6 +108,36 @@ func TestDoOnceSkipsAtOnceAndRunsAgainAfterTheWindowAndTheWait(t *testing.T) {
 		require.Zero(t, took(func() { j.requireRuns(t, l, false) }))
 		time.Sleep(20 * time.Millisecond)
 		j.requireRuns(t, l, true)
+	})
+}
+
+func TestASkipTakesOneCallOnEachNode(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c, j := newCluster(t, nodes), new(cronJob)
+			runner, late := newLocker(t, c), newLocker(t, c)
+			j.requireRuns(t, runner, true)
+			time.Sleep(time.Second)
+
+			before := harness.Calls(c)
+			j.requireRuns(t, late, false)
+			calls := 0
+			for node, now := range harness.Calls(c) {
+				calls += now - before[node]
+			}
+			require.LessOrEqual(t, calls, nodes+nodes/2, "only a node that has not replied in time gets a second call, the rollback")
+		})
+	}
+}
+
+func TestDoOnceTakesNoMinorityOfRefusalsForARun(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c := newCluster(t, 3)
+		label := token.WithDate("rival", time.Now())
+		for node := range 3 { // Three attempts of one rival have split the votes.
+			c.Node(node).Set(job, token.New(label, lease.Unmarked), time.Second)
+		}
+		new(cronJob).requireRuns(t, newLocker(t, c), true)
 	})
 }
 
