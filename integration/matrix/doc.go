@@ -6,7 +6,7 @@
 //
 // The cells of one fault are tried together, in a round. Each number of affected nodes has a cluster of its own,
 // and each operation a Locker and a lock of its own, made and used before the fault comes, since a fault that finds
-// nothing open is the easy case. Then:
+// nothing open is the easy case. Several callers acquire at once, and several release, so that faults meet bundles too. Then:
 //
 //  1. everything is set up, and the connections and goroutines that this takes are counted;
 //  2. the fault is inflicted, and all operations run while it lasts; by its end, attempts say what is wrong, and where;

@@ -49,6 +49,8 @@ type try struct {
 	rival  *redlock.Locker // somebody else's
 	unit   *unit
 
+	follows bool // It is a further caller in the cell of the try before it, and shares that one's Locker.
+
 	lock   *redlock.Lock           // held by locker
 	theirs *redlock.Lock           // held by rival
 	waiter chan error              // what the one who waits comes to
@@ -85,6 +87,8 @@ func (t *try) timingProblem(format string, args ...any) {
 
 // An operation is a column of the table.
 type operation struct {
+	// callers is how many do it at once with one Locker, if there are several.
+	callers int
 	// before sets up what the operation needs.
 	before func(context.Context, *try) error
 	// under does it while the fault lasts.
@@ -93,8 +97,12 @@ type operation struct {
 	after func(context.Context, *try)
 }
 
+// crowd is enough callers that some of their calls are bundled, while the first is usually sent alone.
+const crowd = 4
+
 var operations = map[string]operation{
 	acquire: {
+		callers: crowd,
 		before: func(context.Context, *try) error { return nil },
 		under: func(ctx context.Context, t *try) {
 			began := time.Now()
@@ -139,6 +147,7 @@ var operations = map[string]operation{
 		},
 	},
 	release: {
+		callers: crowd,
 		before: hold(redlock.WithTTL(ttl)),
 		under: func(ctx context.Context, t *try) {
 			began := time.Now()
@@ -355,7 +364,7 @@ func (t *try) judgeError() {
 
 // judgeKnown waits for the library to know the fault, and what the user is told by then.
 func (t *try) judgeKnown(ctx context.Context) {
-	if t.want.Known == "" {
+	if t.want.Known == "" || t.follows {
 		return
 	}
 	err := await("error that says for every node that has the fault "+t.want.Known, func() (bool, error) {

@@ -64,6 +64,9 @@ func (l *link) read(from net.Conn) <-chan *chunk {
 			if err != nil {
 				return
 			}
+			if see := l.proxy.tap.Load(); see != nil {
+				(*see)(buffer[:n])
+			}
 			chunks <- &chunk{bytes.Clone(buffer[:n]), time.Now()}
 		}
 	})

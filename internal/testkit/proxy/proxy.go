@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 type Proxy struct {
 	addr    string
 	running sync.WaitGroup
+	tap     atomic.Pointer[func([]byte)]
 
 	mu       sync.Mutex // guards what follows, and the state of the links
 	changed  sync.Cond  // signals a new fault or route, or the end of a link
@@ -28,6 +30,9 @@ type Proxy struct {
 	closed   bool
 	err      error // why the proxy could not listen again
 }
+
+// Tap shows each piece of data that the proxy reads to a function, whatever the fault. Several goroutines call it.
+func (p *Proxy) Tap(see func(data []byte)) { p.tap.Store(&see) }
 
 // Start puts a proxy before target. While target cannot be reached, the proxy accepts connections
 // and closes them at once.

@@ -89,13 +89,16 @@ func (c *conn) Write(p []byte) (int, error) {
 		w.commands = append(w.commands, command)
 		c.parsing = rest
 		c.listens = c.listens || command[0] == "SUBSCRIBE"
-		if n.Written != nil {
-			if script, keys, args := scriptCall(command); script != nil {
-				n.Written(n.number, c.client, script, keys, args)
+		if script, keys, args := scriptCall(command); script != nil && n.Written != nil {
+			for _, call := range callsIn(keys, args) {
+				n.Written(n.number, c.client, script, call.keys, call.args)
 			}
 		}
 	}
-	if len(w.commands) > 0 {
+	if len(w.commands) == 1 && w.commands[0][0] == "CONFIG" {
+		// Only the handshake asks this. It takes no time, so that it has no part in a history.
+		c.buf.Write(n.answerLocked(c, nil, w.commands[0]))
+	} else if len(w.commands) > 0 {
 		n.movedLocked(c)
 		time.AfterFunc(c.dueLocked(&c.inbound), func() {
 			n.mu.Lock()

@@ -51,11 +51,16 @@ func playEvictions(seed uint64, g guard, options ...redlock.Option) *record {
 
 // playAccidents lets processes with these options compete while things happen to the nodes.
 func (s *site) playAccidents(options ...redlock.Option) *record {
+	return s.playAccidentsWith(func(r *rand.Rand, client int) { s.runProcess(r, client, options) })
+}
+
+// playAccidentsWith is [site.playAccidents] for clients that run some other process again and again.
+func (s *site) playAccidentsWith(process func(r *rand.Rand, client int)) *record {
 	const clients = 3
 	for client := range clients {
 		s.clients.Go(func() {
 			for r := rand.New(rand.NewPCG(s.seed, uint64(1+client))); s.ctx.Err() == nil; {
-				s.runProcess(r, client, options)
+				process(r, client)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -24,7 +25,9 @@ func (n *Node) interceptLocked(c *conn, commands [][]string) {
 	for i, command := range commands {
 		var m Mishap
 		if script, keys, args := scriptCall(command); script != nil {
-			m = n.Intercept(n.number, c.client, script, keys, args)
+			for _, call := range callsIn(keys, args) { // The first mishap meets the whole of a bundle.
+				m = cmp.Or(m, n.Intercept(n.number, c.client, script, call.keys, call.args))
+			}
 		}
 		if m.Delay > 0 {
 			c.backlog = commands[i:]
