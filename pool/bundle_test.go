@@ -133,6 +133,27 @@ func TestABundleLeavesOutACallThatIsNoLongerWanted(t *testing.T) {
 	})
 }
 
+func TestAServerThatObjectsToTheKeysOfABundleGetsItsCallsOneByOne(t *testing.T) {
+	for _, objection := range []string{"NOPERM no permissions to access a key", "CROSSSLOT keys do not hash to the same slot"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTally(t, wholeServer)
+			grant := s.handle
+			s.handle = func(n int, conn net.Conn, args []string) string {
+				if reply := grant(n, conn, args); !slices.Contains(args, scripts.Bundle) {
+					return reply
+				}
+				return "-" + objection + "\r\n"
+			}
+
+			r := s.rig(t)
+			for _, result := range append(r.together(t, acquisitions("a", "b")...), r.together(t, acquisitions("c", "d")...)...) {
+				require.NoError(t, result.Err)
+			}
+			assert.Equal(t, []string{"a b", "a", "b", "c", "d"}, s.commands())
+		})
+	}
+}
+
 func TestABundleHasABoundedSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTally(t, wholeServer)
