@@ -15,6 +15,8 @@ and "go-redlock, pair" calls ` + "`TryAcquire`" + ` and then ` + "`Release`" + `
 The other libraries do less work than go-redlock. None of them prevents a second holder after a server has forgotten a lock.
 go-redlock also renews its locks and cancels the work when a lock is lost. Of the other libraries, only rueidislock does that.
 
+` + aboutFloor + `
+
 The first column is the time of ` + "`Do`" + ` as a multiple of the time of the fastest peer, so a value above 1 means that go-redlock is
 slower. The other columns are times in µs.
 
@@ -33,28 +35,33 @@ func doRows(five []string, round time.Duration) []*row {
 	for _, setup := range []struct {
 		key, title string
 		addrs      []string
-		open       opener
+		guarded    bool
 	}{
-		{"do-three", "3 nodes", five[:3], openedOurs(five[:3])},
-		{"do-one", "1 node", five[:1], openedOurs(five[:1])},
-		{"do-unguarded", "1 node, WithoutGuard", five[:1], openedOurs(five[:1], redlock.WithoutGuard())},
+		{"do-three", "3 nodes", five[:3], true},
+		{"do-one", "1 node", five[:1], true},
+		{"do-unguarded", "1 node, WithoutGuard", five[:1], false},
 	} {
 		for _, g := range []int{1, 8, 64} {
 			rows = append(rows, &row{
 				topic: topicDo, key: fmt.Sprintf("%s-%d", setup.key, g), title: fmt.Sprintf("%s, %d goroutine%s", setup.title, g, plural(g)),
-				subjects: doSubjects(g, setup.addrs, setup.open), round: round,
+				subjects: doSubjects(g, setup.addrs, setup.guarded), round: round,
 			})
 		}
 	}
 	return rows
 }
 
-// doSubjects compare Do, on a Locker that open returns, with pairs: its own and the peers'.
-func doSubjects(goroutines int, addrs []string, open opener) []subject {
+// doSubjects compare Do with pairs: its own, the floor's and the peers'.
+func doSubjects(goroutines int, addrs []string, guarded bool) []subject {
+	open := openedOurs(addrs)
+	if !guarded {
+		open = openedOurs(addrs, redlock.WithoutGuard())
+	}
+
 	do := func(ctx context.Context, l locks, _ int) error {
 		return l.(*ours).locker.Do(ctx, freshName(), noWork)
 	}
-	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, open)}
+	all := []subject{of(nameOurs, goroutines, open, do), pairs(nameOurPair, goroutines, open), floorLoop(goroutines, addrs, guarded)}
 	for _, p := range peersOn(addrs, goroutines) {
 		if p.name != nameByHand && p.name != nameRedsync && p.name != nameFailFast { // These are no library, or never the fastest.
 			all = append(all, pairs(p.name, goroutines, p.open))

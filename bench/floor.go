@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -15,13 +16,13 @@ import (
 // A floor does what cannot be saved: it writes the commands that we send to one connection per node and counts the
 // replies, and there is nothing else: no tokens, no clock, no errors that would be survived, nobody who could use it.
 //
-// One loop stands for all goroutines: it writes the acquires of all of them in one piece to each node, awaits a quorum of
-// replies to each, and does the same with the releases.
+// One loop stands for all goroutines: it writes the acquires of all of them to each node as one bundle, awaits a quorum of
+// replies, and does the same with the releases.
 type floor struct {
 	nodes  []redis.Conn
 	quorum int32
 
-	acquires, releases []request // by goroutine
+	acquires, releases [][]any // These are the arguments of EVALSHA, by node.
 
 	// The votes for each call, in the order in which the calls were written. Every call gets a vote of
 	// each node in the end, and so a slot can be used again when no reply is that late.
@@ -33,39 +34,32 @@ type floor struct {
 	readers sync.WaitGroup
 }
 
-type request struct {
-	name string
-	args []any
-}
-
-func openFloor(addrs []string, goroutines int) (_ *floor, err error) {
+func openFloor(addrs []string, goroutines int, guarded bool) (_ *floor, err error) {
 	f := &floor{quorum: int32(len(addrs)/2 + 1), done: make(chan struct{}, 1), failed: make(chan error, len(addrs))}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())
 		}
 	}()
-	hashes := map[string]string{}
+
 	for _, addr := range addrs {
 		conn, err := redis.Dial("tcp", addr)
 		if err != nil {
 			return nil, err
 		}
 		f.nodes = append(f.nodes, conn)
-		for _, s := range scripts.All() {
-			if hashes[s.Name], err = redis.String(conn.Do("SCRIPT", "LOAD", s.Source)); err != nil {
+
+		protect := func(c *scripts.Call) *scripts.Call { return c }
+		if guarded {
+			if protect, err = defaultGuardOn(conn, len(addrs) > 1); err != nil {
 				return nil, err
 			}
 		}
+		if err := f.prepare(conn, goroutines, protect); err != nil {
+			return nil, err
+		}
 	}
-	const token = "0123456789abcdefghijkl.benchmark:12345" // as long as ours
-	for g := range goroutines {
-		keys := []string{fmt.Sprintf("bench-floor-%d", g)}
-		acquire := scripts.Acquire(keys, token, lockTTL, scripts.Fencing{})
-		release := scripts.Release(keys, token, 0)
-		f.acquires = append(f.acquires, request{"EVALSHA", append([]any{hashes["acquire"]}, acquire.Args...)})
-		f.releases = append(f.releases, request{"EVALSHA", append([]any{hashes["release"]}, release.Args...)})
-	}
+
 	if len(f.nodes) == 1 {
 		return f, nil
 	}
@@ -73,6 +67,59 @@ func openFloor(addrs []string, goroutines int) (_ *floor, err error) {
 		f.readers.Go(func() { f.read(n) })
 	}
 	return f, nil
+}
+
+// defaultGuardOn returns what adds the default guard to an acquisition, on a server whose first pause is over.
+func defaultGuardOn(conn redis.Conn, isOneOfSeveral bool) (func(*scripts.Call) *scripts.Call, error) {
+	guard := scripts.Guard{Pause: lockTTL}
+	identify := func(c *scripts.Call) *scripts.Call { return c }
+	if isOneOfSeveral {
+		check := guard.Check().OnServer("", scripts.Marker{})
+		reply, err := conn.Do("EVAL", check.AppendArgs([]any{check.Script.Source}, false)...)
+		state, malformed := scripts.ParseGuard(reply)
+		if err := cmp.Or(err, malformed); err != nil {
+			return nil, err
+		}
+		identify = func(c *scripts.Call) *scripts.Call { return c.OnServer(state.ID, state.Marker) }
+	}
+
+	return func(c *scripts.Call) *scripts.Call {
+		return scripts.EvictionCheck{Pause: guard.Pause}.AddTo(identify(guard.Protect(c)))
+	}, nil
+}
+
+// prepare adds the two commands for a node.
+func (f *floor) prepare(conn redis.Conn, goroutines int, protect func(*scripts.Call) *scripts.Call) error {
+	const token = "0123456789abcdefghijkl.benchmark:12345" // as long as ours
+	var acquires, releases []*scripts.Call
+	for g := range goroutines {
+		keys := []string{fmt.Sprintf("bench-floor-%d", g)}
+		acquires = append(acquires, protect(scripts.Acquire(keys, token, lockTTL, scripts.Fencing{})))
+		releases = append(releases, scripts.Release(keys, token, 0).CallingNext(nodeTimeout))
+	}
+
+	acquire, errAcquire := loadAndEncode(conn, acquires)
+	release, errRelease := loadAndEncode(conn, releases)
+	f.acquires, f.releases = append(f.acquires, acquire), append(f.releases, release)
+	return errors.Join(errAcquire, errRelease)
+}
+
+// loadAndEncode returns the arguments of EVALSHA for some calls. It runs them once, because the floor reads no reply.
+func loadAndEncode(conn redis.Conn, calls []*scripts.Call) ([]any, error) {
+	hash, err := redis.String(conn.Do("SCRIPT", "LOAD", calls[0].Script.Source))
+	if err != nil {
+		return nil, err
+	}
+
+	args := calls[0].AppendArgs([]any{hash}, false)
+	if len(calls) > 1 {
+		args = scripts.AppendBundle([]any{hash}, calls)
+	}
+	reply, err := conn.Do("EVALSHA", args...)
+	if err == nil && len(calls) > 1 {
+		_, err = redis.Int64s(reply, nil)
+	}
+	return args, err
 }
 
 // read counts the replies of one node until its connection is closed.
@@ -94,19 +141,14 @@ func (f *floor) loop(goroutines int, d time.Duration) (tally, error) {
 	t := tally{}
 	start := time.Now()
 	for t.ops == 0 || time.Since(start) < d {
-		for _, calls := range [][]request{f.acquires[:goroutines], f.releases[:goroutines]} {
-			f.target.Add(int64(len(calls)))
-			for _, n := range f.nodes {
-				for _, c := range calls {
-					if err := n.Send(c.name, c.args...); err != nil {
-						return t, err
-					}
-				}
-				if err := n.Flush(); err != nil {
+		for _, commands := range [...][][]any{f.acquires, f.releases} {
+			f.target.Add(1)
+			for i, n := range f.nodes {
+				if err := errors.Join(n.Send("EVALSHA", commands[i]...), n.Flush()); err != nil {
 					return t, err
 				}
 			}
-			if err := f.await(len(calls)); err != nil {
+			if err := f.await(); err != nil {
 				return t, err
 			}
 		}
@@ -116,8 +158,8 @@ func (f *floor) loop(goroutines int, d time.Duration) (tally, error) {
 	return t, nil
 }
 
-// await waits until so many calls are decided. With one node it reads the replies itself, as a lone caller does.
-func (f *floor) await(calls int) error {
+// await waits until the latest command is decided. With one node it reads the replies itself, as a lone caller does.
+func (f *floor) await() error {
 	if len(f.nodes) > 1 {
 		select {
 		case <-f.done:
@@ -126,12 +168,8 @@ func (f *floor) await(calls int) error {
 			return err
 		}
 	}
-	for range calls {
-		if _, err := f.nodes[0].Receive(); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := f.nodes[0].Receive()
+	return err
 }
 
 func (f *floor) close() error {

@@ -252,9 +252,9 @@ func renewals(name string, open func() (locks, error)) subject {
 	}}
 }
 
-func floorLoop(goroutines int, addrs []string) subject {
+func floorLoop(goroutines int, addrs []string, guarded bool) subject {
 	return subject{nameFloor, func() (work, error) {
-		f, err := openFloor(addrs, goroutines)
+		f, err := openFloor(addrs, goroutines, guarded)
 		if err != nil {
 			return work{}, err
 		}
@@ -297,7 +297,7 @@ func peersOn(addrs []string, goroutines int) []peer {
 
 // subjectsAt are all who can make pairs on these nodes, by so many goroutines.
 func subjectsAt(goroutines int, addrs []string) []subject {
-	all := []subject{pairs(nameOurs, goroutines, openedOurs(addrs)), floorLoop(goroutines, addrs)}
+	all := []subject{pairs(nameOurs, goroutines, openedOurs(addrs)), floorLoop(goroutines, addrs, true)}
 	for _, p := range peersOn(addrs, goroutines) {
 		all = append(all, pairs(p.name, goroutines, p.open))
 	}
