@@ -20,11 +20,17 @@ import (
 	"github.com/redquorum/go-redlock/pool"
 )
 
-// together sends calls in one batch, and returns their results.
-func (r *rig) together(t *testing.T, calls ...pool.Call) (results []pool.Result) {
+// together is [rig.atOnce] in a bubble, where the calls are certain to be in one batch.
+func (r *rig) together(t *testing.T, calls ...pool.Call) []pool.Result {
 	t.Helper()
 	r.mustCall(t, release("connect"))
+	quiet() // A writer that is still at work would take the first call by itself.
+	return r.atOnce(t, calls...)
+}
 
+// atOnce queues calls, sends them, and returns their results.
+func (r *rig) atOnce(t *testing.T, calls ...pool.Call) (results []pool.Result) {
+	t.Helper()
 	b := newBox()
 	for i, c := range calls {
 		if c.To == nil {
@@ -206,7 +212,7 @@ func TestTheFailureOfOneCallSparesTheOthersInItsBundle(t *testing.T) {
 			_, err = s.Do(c.fault[0].(string), c.fault[1:]...)
 			require.NoError(t, err)
 
-			for i, result := range r.together(t, acquisitions("a", "b", "c")...) {
+			for i, result := range r.atOnce(t, acquisitions("a", "b", "c")...) {
 				assert.Equal(t, c.want[i], refusal.Of(result.Err), "call %d: %v", i, result.Err)
 				assert.Equal(t, c.want[i] == refusal.None, result.Reply == int64(0), "call %d", i)
 			}
