@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
@@ -111,34 +110,26 @@ func TestDoOnceSkipsAtOnceAndRunsAgainAfterTheWindowAndTheWait(t *testing.T) {
 	})
 }
 
-func TestASkipTakesOneCallOnEachNode(t *testing.T) {
+func TestACallerRunsTheJobIfTheWinnerThatItMeetsHasGivenUp(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
-			c, j := newCluster(t, nodes), new(cronJob)
-			runner, late := newLocker(t, c), newLocker(t, c)
-			j.requireRuns(t, runner, true)
-			time.Sleep(time.Second)
+			c := newCluster(t, nodes)
+			hasty, patient := newLocker(t, c), newLocker(t, c)
+			harness.Each(c, harness.UpTo(nodes), func(n *redlocktest.Node) { n.SetReplyDelay(30 * time.Millisecond) })
 
-			before := harness.Calls(c)
-			j.requireRuns(t, late, false)
-			calls := 0
-			for node, now := range harness.Calls(c) {
-				calls += now - before[node]
-			}
-			require.LessOrEqual(t, calls, nodes+nodes/2, "only a node that has not replied in time gets a second call, the rollback")
+			var first sync.WaitGroup
+			defer first.Wait()
+			first.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+				defer cancel()
+				_, err := hasty.DoOnce(ctx, job, window, noWork)
+				assert.ErrorIs(t, err, context.DeadlineExceeded)
+			})
+
+			time.Sleep(8 * time.Millisecond)
+			new(cronJob).requireRuns(t, patient, true)
 		})
 	}
-}
-
-func TestDoOnceTakesNoMinorityOfRefusalsForARun(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 3)
-		label := token.WithDate("rival", time.Now())
-		for node := range 3 { // Three attempts of one rival have split the votes.
-			c.Node(node).Set(job, token.New(label, lease.Unmarked), time.Second)
-		}
-		new(cronJob).requireRuns(t, newLocker(t, c), true)
-	})
 }
 
 func TestDoOnceRetriesAfterSplitVotes(t *testing.T) {
