@@ -26,8 +26,8 @@ the libraries in many short rounds, calculates a ratio for each round, and repor
 Each figure is the median of %d runs, with the lowest and highest result in brackets. The runs of a row are about a minute apart, and
 each run uses new clients.`
 
-// doRuns is how often each row of Do and of the other interfaces is measured. The README quotes these rows, and a single run can be a tenth off.
-const doRuns = 5
+// repeats is how often each row of Do and of the other interfaces is measured. The README quotes these rows, and a single run can be a tenth off.
+const repeats = 5
 
 // doRows compare Do with the peers, in the setups that the README shows.
 func doRows(five []string, round time.Duration) []*row {
@@ -70,12 +70,12 @@ func doSubjects(goroutines int, addrs []string, guarded bool) []subject {
 	return all
 }
 
-// repeatDo returns all runs of the rows that are repeated, and then the other rows.
+// withRepeats returns all runs of the rows that are repeated, and then the other rows.
 //
 // The runs take turns, so that a slow spell of the machine spoils only one run of each row. They come
 // first, because the rows with hung nodes pile up thousands of goroutines. Go never frees their
 // descriptors, so each later garbage collection takes longer.
-func repeatDo(rows []*row) []*row {
+func withRepeats(rows []*row) []*row {
 	var do, others []*row
 	for _, r := range rows {
 		if r.topic.isRepeated() {
@@ -84,7 +84,7 @@ func repeatDo(rows []*row) []*row {
 			others = append(others, r)
 		}
 	}
-	return append(slices.Repeat(do, doRuns), others...)
+	return append(slices.Repeat(do, repeats), others...)
 }
 
 // runs are the outcomes of one row.

@@ -17,7 +17,7 @@ import (
 
 const aboutInterfaces = `This table times the other ways to lock, on one node. Each is compared with the nearest thing that others offer, which does less:
 
-- A **permit** of ` + "`semaphore.Do`" + ` is compared with a plain lock.
+- A **permit** of ` + "`semaphore.Do`" + ` is compared with a plain lock. Nobody waits for it.
 - ` + "**`DoOnce`**" + ` is compared with one ` + "`SET NX PX`" + `, which renews nothing, and does not look at what is in its way.
 - ` + "**`DoAll`**" + ` is compared with ` + "`ObtainMulti`" + ` of redislock.
 - ` + "**`redlock run NAME -- true`**" + ` is compared with ` + "`flock FILE true`" + `, which locks a local file.

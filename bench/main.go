@@ -96,7 +96,7 @@ func run(ctx context.Context) (err error) {
 			others.sample()
 		}
 	}
-	for _, r := range repeatDo(pairRows(n, *quick)) {
+	for _, r := range withRepeats(pairRows(n, *quick)) {
 		if !rows.MatchString(r.key) {
 			continue
 		}

@@ -19,7 +19,7 @@ import (
 // bundledLocked makes c the next call in the bundle of the latest call in flight, and reports whether it could. That
 // call must be in the present batch.
 func (p *Pool) bundledLocked(l *link, c *Call) bool {
-	if len(l.batch) == 0 || l.refusesBundles || !p.isWholeLocked(l) {
+	if len(l.batch) == 0 || !p.isWholeLocked(l) {
 		return false
 	}
 
@@ -36,7 +36,7 @@ func (p *Pool) bundledLocked(l *link, c *Call) bool {
 
 // isWholeLocked reports whether one script may use the keys of unrelated locks. A proxy that shards would run it
 // where its first key is, and might not object.
-func (p *Pool) isWholeLocked(l *link) bool { return l.Server.Whole() && !p.crossSlot }
+func (p *Pool) isWholeLocked(l *link) bool { return l.Server.Whole() && !p.crossSlot && !l.keepsApart }
 
 // commandSize returns how many of the calls are in the command of the first.
 func commandSize(calls []Call) int {
@@ -73,8 +73,8 @@ func partOf(reply any, size int, c *Call) (any, error) {
 	return parts[c.place], nil
 }
 
-// isAboutAKey reports whether the refusal of a whole bundle may be due to the keys of some of its calls. The server
-// has then executed none of them.
+// isAboutAKey reports whether the refusal of a whole command may be due to some of its keys. The server has then
+// executed none of its calls.
 func isAboutAKey(err error) bool {
 	kind := refusal.Of(err)
 	return kind == refusal.Forbidden || kind == refusal.CrossSlot

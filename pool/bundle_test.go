@@ -160,6 +160,31 @@ func TestAServerThatObjectsToTheKeysOfABundleGetsItsCallsOneByOne(t *testing.T) 
 	}
 }
 
+func TestAnAcquisitionStaysBehindAReleaseThatIsRefusedTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, held := newTally(t, wholeServer), true
+		s.handle = func(_ int, _ net.Conn, args []string) string {
+			time.Sleep(time.Millisecond)
+			switch {
+			case slices.Contains(args, "redlock:queue:a"):
+				return "-NOPERM no permissions to access a key\r\n"
+			case slices.Contains(args, "next") && held:
+				return "*4\r\n:1000\r\n$-1\r\n$0\r\n\r\n:1\r\n"
+			case slices.Contains(args, "a"):
+				held = false
+			}
+			return ":0\r\n"
+		}
+
+		results := s.rig(t).together(t,
+			pool.Call{Script: release("a").CallingNext(time.Second)},
+			pool.Call{Script: release("b").CallingNext(time.Second)},
+			pool.Call{Script: acquire("a", "next")},
+		)
+		assert.Equal(t, int64(0), results[2].Reply)
+	})
+}
+
 func TestABundleHasABoundedSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTally(t, wholeServer)
