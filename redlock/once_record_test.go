@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,6 +111,28 @@ func TestALockerDoesNotRepeatARunThatItHasMet(t *testing.T) {
 
 		time.Sleep(time.Millisecond)
 		j.requireRuns(t, skipper, true)
+	})
+}
+
+func TestAWinnerRunsTheJobAlthoughAnotherCallOfItsLockerHasSkippedForItAlready(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		l := plainLocker(t, c, c.Addrs(), redlock.WithObserver(stopper(func(a redlock.Attempted) time.Duration {
+			if a.Err != nil {
+				return 0
+			}
+			return 100 * time.Millisecond // The winner waits for a processor.
+		})))
+
+		var callers sync.WaitGroup
+		for range 2 {
+			callers.Go(func() {
+				_, err := j.once(t, l)
+				assert.NoError(t, err)
+			})
+		}
+		callers.Wait()
+		require.EqualValues(t, 1, j.runs.Load())
 	})
 }
 
