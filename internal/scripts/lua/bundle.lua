@@ -8,7 +8,7 @@
 
 if ARGV[2] ~= BUNDLE then return one(KEYS, ARGV) end
 
--- The calls take turns with two tables, because new ones would cost a third of a call.
+-- The calls take turns with two tables, which saves time. So a call may change its arguments only as each would.
 local all_keys, tokens, calls = KEYS, ARGV, ARGV[1] + 0
 local width, keys, args, replies = #all_keys / calls, {}, {'', unpack(tokens, calls + 3)}, {}
 for call = 1, calls do
