@@ -56,9 +56,11 @@ type lockID uint64
 
 var lockSeed = maphash.MakeSeed()
 
-func (k *Lock) id() lockID {
-	return lockID(maphash.Comparable(lockSeed, [...]string{k.keys[0], k.Token()}))
+func idOf(key, token string) lockID {
+	return lockID(maphash.Comparable(lockSeed, [...]string{key, token}))
 }
+
+func (k *Lock) id() lockID { return idOf(k.keys[0], k.Token()) }
 
 // isQuiet reports whether the lock needs the lookout while it is held.
 func (k *Lock) isQuiet() bool {

@@ -48,14 +48,13 @@ func (c *jobCall) noteBeforeAttempt(ctx context.Context) {
 	c.noteRestarts()
 }
 
-// noteBeforeRun tells the rules what matters only to a call that has won. metRun says that the Locker has met a
-// run in whose window the call began.
-func (c *jobCall) noteBeforeRun(ctx context.Context, metRun bool) {
+// noteBeforeRun tells the rules what matters only to a call that has won.
+func (c *jobCall) noteBeforeRun(ctx context.Context) {
 	l := c.locker
 	for node := range l.restoration.guarded.All {
 		// Without a guard, tests on miniredis move the server's clock past the window, and expect another run.
 		isGuarded := poolhooks.ReadinessOf(l.nodes[node].Server(c.keys[0]), 0).Guarded
-		if isGuarded && metRun {
+		if isGuarded && c.config.Scheduled && l.runs.covers(c.names[0], c.askedAt, c.won.id()) {
 			c.rules.MetRun()
 		}
 		c.noteSlot(ctx, node)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,6 +133,30 @@ func TestAWinnerRunsTheJobAlthoughAnotherCallOfItsLockerHasSkippedForItAlready(t
 			})
 		}
 		callers.Wait()
+		require.EqualValues(t, 1, j.runs.Load())
+	})
+}
+
+func TestACallDoesNotRepeatARunThatItsLockerHasBegunDuringItsAttempt(t *testing.T) {
+	synctest.Test(parallel(t), func(t *testing.T) {
+		c, j := newCluster(t, 1), new(cronJob)
+		var wins atomic.Int32
+		l := plainLocker(t, c, c.Addrs(), redlock.WithObserver(stopper(func(a redlock.Attempted) time.Duration {
+			if a.Err != nil || wins.Add(1) > 1 {
+				return 0
+			}
+			c.Node(0).Delete(job)
+			return 100 * time.Millisecond // Meanwhile, the other call wins too, and runs the job.
+		})))
+
+		var first sync.WaitGroup
+		first.Go(func() {
+			_, err := j.once(t, l)
+			assert.ErrorContains(t, err, "has seen the job run")
+		})
+		time.Sleep(50 * time.Millisecond)
+		j.requireRuns(t, l, true)
+		first.Wait()
 		require.EqualValues(t, 1, j.runs.Load())
 	})
 }
