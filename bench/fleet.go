@@ -34,9 +34,10 @@ are for redsync on go-redis, which has no guard.
 
 "Servers' CPU" is a percentage of one core, summed over all servers of the row, including Sentinels and replicas. "× redsync" divides
 go-redlock's CPU figure by redsync's. In the rows with TLS and infrequent locks, redsync's figure is so small that this multiple
-varies from about 2 to 5 between runs. "A lock takes" is the median time to acquire and release a lock.
+can double from one run to the next. "A lock takes" is the median time to acquire and release a lock.
 
-The rows with TLS use TLS 1.3 with an ECDSA certificate, and each connection also logs in. The row with a distant server has only
+The rows with TLS use TLS 1.3 with an ECDSA certificate, and each connection also logs in. Their servers and Go agree on the key
+exchange P-384, [which is slow](failover-guard/limits.md#what-the-failover-guard-costs). The row with a distant server has only
 a tenth of the clients, which connect through a relay that delays each reply and each new connection.`
 
 const (
