@@ -83,7 +83,7 @@ func jobSubjects(goroutines int, addr string, runs bool) []subject {
 		return l.(*ours).locker.DoOnce(ctx, name, jobWindow, noWork)
 	}
 	setRueidis := func(_ context.Context, l locks, name string) (bool, error) {
-		err := (&byHandLock{client: l.(byHand).client, name: name, token: "1"}).set()
+		err := (&byHandLock{client: l.(byHand).client, name: name, token: "1"}).set() //nolint:contextcheck // See byHand.
 		if rueidis.IsRedisNil(err) {
 			return false, nil
 		}

@@ -103,7 +103,7 @@ const crowd = 4
 var operations = map[string]operation{
 	acquire: {
 		callers: crowd,
-		before: func(context.Context, *try) error { return nil },
+		before:  func(context.Context, *try) error { return nil },
 		under: func(ctx context.Context, t *try) {
 			began := time.Now()
 			t.lock, t.err = t.locker.TryAcquire(ctx, t.name, redlock.WithTTL(ttl))
@@ -148,7 +148,7 @@ var operations = map[string]operation{
 	},
 	release: {
 		callers: crowd,
-		before: hold(redlock.WithTTL(ttl)),
+		before:  hold(redlock.WithTTL(ttl)),
 		under: func(ctx context.Context, t *try) {
 			began := time.Now()
 			t.err = t.lock.Release(ctx)
