@@ -45,6 +45,7 @@ var changes = strings.NewReplacer(
 	"mutex.quorum", "mutex.quorum()", // the harness has it
 	"(t *testing.T) {", "(t *testing.T) { t.Parallel()", // most of them wait
 	`k+"-test`, `t.Name()+"-test`, // some have names in common
+	"expiries2 :=", "time.Sleep(300 * time.Millisecond); expiries2 :=", // Extend returns at a quorum, and the test reads all nodes
 )
 
 // redsync's tests come from the module cache, with other import paths, and are laid over our package: they look at
