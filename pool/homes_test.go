@@ -31,7 +31,7 @@ func TestAProofCoversOnlyTheSlotsThatMostMembersName(t *testing.T) {
 		return poolhooks.Verdict{Answer: connpolicy.Vouched, Slots: named}, nil
 	}
 	config := pool.Config{Address: addr, Timeout: time.Minute, FailoverGuard: time.Hour, Clock: clock.System(), Logger: slog.New(slog.DiscardHandler)}
-	poolhooks.Of(&config).Locate = func(context.Context, string) (poolhooks.Destination, error) {
+	config.Hooks.Locate = func(context.Context, string) (poolhooks.Destination, error) {
 		return poolhooks.Destination{Ways: []topology.Way{{Endpoint: addr}}, Elect: elect}, nil
 	}
 	p, err := pool.New(config)
@@ -49,5 +49,5 @@ func TestAProofCoversOnlyTheSlotsThatMostMembersName(t *testing.T) {
 	}
 
 	// The server has refused "kept" for its first pause, and might have for that slot alone.
-	assert.Zero(t, poolhooks.ReadinessOf(p, 0).Pause)
+	assert.Zero(t, p.Readiness(0).Pause)
 }

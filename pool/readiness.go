@@ -6,11 +6,9 @@ import (
 	"github.com/redquorum/go-redlock/internal/poolhooks"
 )
 
-// gauge lets [poolhooks.ReadinessOf] call [Pool.readiness], which is no promise to programs.
-type gauge = poolhooks.Gauge
-
-// readiness says whether the server could vote now on an acquisition with that [Call.Covered].
-func (p *Pool) readiness(covered time.Duration) poolhooks.Readiness {
+// Readiness says whether the server could vote now on an acquisition with that [Call.Covered]. Like
+// [Config.Hooks], it is for this repository's own packages.
+func (p *Pool) Readiness(covered time.Duration) poolhooks.Readiness {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.config.Clock.Elapsed()

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
 )
 
@@ -32,7 +31,7 @@ func TestRepliesDoNotEndTheSilenceForACallThatLacksItsProof(t *testing.T) {
 		r.send(newBox(), acquire("key", "token"))
 		time.Sleep(timeout / 4)
 		r.mustCall(t, release("other"))
-		assert.Equal(t, timeout/4, poolhooks.ReadinessOf(r.Pool, 0).Silence)
+		assert.Equal(t, timeout/4, r.Pool.Readiness(0).Silence)
 		time.Sleep(time.Second) // The last connection is still being opened.
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
-	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/internal/scripts"
 	"github.com/redquorum/go-redlock/pool/internal/dial"
@@ -60,7 +59,7 @@ func (s *settings) promotionPause(server *dial.Server) time.Duration {
 	if server.Witnesses() != dial.NoWitnesses {
 		return 0
 	}
-	return poolhooks.Of(&s.config).PromotionPause
+	return s.config.Hooks.PromotionPause
 }
 
 // longerPauseLocked returns what its own promotion adds to the pause of the server in use, for a call with that

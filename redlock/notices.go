@@ -11,7 +11,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/connpolicy"
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/node"
-	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/internal/refusal"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -45,7 +44,7 @@ func (l *Locker) wayOut(list lease.Set) string {
 // firstUseWayOut is [Locker.wayOut] if the servers of a key may all be in their first use, and otherwise empty.
 func (l *Locker) firstUseWayOut(list lease.Set, key string) string {
 	for i := range list.All {
-		if poolhooks.ReadinessOf(l.nodes[i].Server(key), 0).InUse {
+		if l.nodes[i].Server(key).Readiness(0).InUse {
 			return ""
 		}
 	}
@@ -99,7 +98,7 @@ func (l *Locker) announcePause(m *miss) {
 // hasLogged reports whether a pool has logged a pause that lasts as long as that of a miss.
 func (l *Locker) hasLogged(m *miss) bool {
 	return slices.ContainsFunc(l.nodes, func(n node.Node) bool {
-		server := poolhooks.ReadinessOf(n.Server(l.config.KeyPrefix+m.Names[0]), 0)
+		server := n.Server(l.config.KeyPrefix + m.Names[0]).Readiness(0)
 		return server.LoggedUntil != 0 && m.pauseEnd <= server.LoggedUntil+connpolicy.ProofLasts
 	})
 }

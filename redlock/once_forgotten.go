@@ -20,7 +20,7 @@ func (c *jobCall) noteRestarts() (young lease.Set) {
 	}
 
 	for i, n := range c.locker.nodes {
-		server := poolhooks.ReadinessOf(n.Server(c.keys[0]), 0)
+		server := n.Server(c.keys[0]).Readiness(0)
 		// A cluster's master may have paused another slot only; see [jobCall.hasYoungSlot].
 		if c.hasStarted(server) || (c.hasLost(server) && len(n.Servers()) < 2) {
 			young |= 1 << i
@@ -41,7 +41,7 @@ func (c *jobCall) hasLost(server poolhooks.Readiness) bool {
 // noteBeforeAttempt tells the rules of the losses that the Locker knows of already.
 func (c *jobCall) noteBeforeAttempt(ctx context.Context) {
 	for node, n := range c.locker.nodes {
-		if c.hasLost(poolhooks.ReadinessOf(n.Server(c.keys[0]), 0)) {
+		if c.hasLost(n.Server(c.keys[0]).Readiness(0)) {
 			c.noteSlot(ctx, node)
 		}
 	}
@@ -53,7 +53,7 @@ func (c *jobCall) noteBeforeRun(ctx context.Context) {
 	l := c.locker
 	for node := range l.restoration.guarded.All {
 		// Without a guard, tests on miniredis move the server's clock past the window, and expect another run.
-		isGuarded := poolhooks.ReadinessOf(l.nodes[node].Server(c.keys[0]), 0).Guarded
+		isGuarded := l.nodes[node].Server(c.keys[0]).Readiness(0).Guarded
 		if isGuarded && c.config.Scheduled && l.runs.covers(c.names[0], c.askedAt, c.won.id()) {
 			c.rules.MetRun()
 		}
@@ -83,7 +83,7 @@ func (c *jobCall) hasYoungSlot(ctx context.Context, node int) bool {
 			return false
 		}
 	}
-	if c.hasLost(poolhooks.ReadinessOf(l.nodes[node].Server(c.keys[0]), 0)) {
+	if c.hasLost(l.nodes[node].Server(c.keys[0]).Readiness(0)) {
 		return true
 	}
 
@@ -92,7 +92,7 @@ func (c *jobCall) hasYoungSlot(ctx context.Context, node int) bool {
 		pings[i] = question{master, pool.Call{Script: scripts.Command("PING")}} // The connection shows its uptime.
 	}
 	for i := range l.ask(ctx, pings...) {
-		if c.hasStarted(poolhooks.ReadinessOf(masters[i], 0)) {
+		if c.hasStarted(masters[i].Readiness(0)) {
 			return true
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/lease"
 	"github.com/redquorum/go-redlock/internal/decide/waiting"
 	"github.com/redquorum/go-redlock/internal/node"
-	"github.com/redquorum/go-redlock/internal/poolhooks"
 )
 
 // This file chooses the error at the end of a wait, by one rule. The pools say whether the nodes can
@@ -100,7 +99,7 @@ func (w *wait) outage(ctx context.Context, own *miss, sawHolder bool, asking tim
 func (w *wait) untilVote(n node.Node, ended blame.Wait, awaited time.Duration) (left time.Duration, cause error) {
 	timeout := w.locker.config.Node.Timeout
 	for _, server := range n.Servers() {
-		r := poolhooks.ReadinessOf(server, w.covered)
+		r := server.Readiness(w.covered)
 		own := ended.UntilVote(blame.Server{
 			Suspect: r.Failure != nil, Pause: r.Pause, Refuses: r.Refuses, Silence: r.Silence, Awaited: awaited,
 			Usual: waiting.ClaimTime(r.RoundTrip, timeout) + waiting.ReplySlack, Timeout: timeout,

@@ -13,7 +13,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redquorum/go-redlock/adapters/internal/compat"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -48,9 +47,9 @@ func clusterNode(client *redis.ClusterClient, number int) (pool.Config, error) {
 		node.Address += "?" + spares.Encode()
 	}
 
-	compat.SetFailsOver(&node)
+	node.Hooks.FailsOver = true
 	if members.differ() {
-		compat.SetAccess(&node, members.accessTo)
+		node.Hooks.Access = members.accessTo
 	}
 	return node, nil
 }

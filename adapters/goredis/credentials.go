@@ -14,7 +14,7 @@ import (
 
 // setCredentials gives node the client's provider, in the order in which go-redis looks for one.
 func setCredentials(node *pool.Config, o *redis.Options, kept *subscriptions) {
-	compat.SetRetain(node, kept.retain) // A cluster may find a provider only on a later server.
+	node.Hooks.Retain = kept.retain // A cluster may find a provider only on a later server.
 
 	switch {
 	case o.StreamingCredentialsProvider != nil:
@@ -43,7 +43,7 @@ func accessOf(node *pool.Config, o *redis.Options) poolhooks.Access {
 // express. The dialer and the provider of node must be set.
 func allowEmptyPassword(node *pool.Config, o *redis.Options) {
 	if access := accessOf(node, o); access.AuthEmptyPassword {
-		compat.SetAccess(node, func(string) poolhooks.Access { return access })
+		node.Hooks.Access = func(string) poolhooks.Access { return access }
 	}
 }
 

@@ -85,9 +85,10 @@ func failoverNode(f *redis.FailoverOptions) (pool.Config, error) {
 
 	allowEmptyPassword(&node, master)
 	if f.SentinelAuthEmptyPassword {
-		compat.SetSentinelAccess(&node, poolhooks.Access{
+		access := poolhooks.Access{
 			Dial: node.Dial, User: f.SentinelUsername, Password: compat.NewSecret(f.SentinelPassword), AuthEmptyPassword: true,
-		})
+		}
+		node.Hooks.SentinelAccess = func(string) poolhooks.Access { return access }
 	}
 	return node, nil
 }
