@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redquorum/go-redlock/internal/base/bounded"
 	"github.com/redquorum/go-redlock/internal/poolhooks"
 	"github.com/redquorum/go-redlock/pool"
 )
@@ -119,10 +120,7 @@ func (m *members) accessTo(endpoint string) poolhooks.Access {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.access) >= maxMembers {
-		clear(m.access)
-	}
-	m.access[endpoint] = access
+	bounded.Put(&m.access, maxMembers, endpoint, access)
 	return access
 }
 
