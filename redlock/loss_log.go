@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// logInterval is the time between two lines about a fault that lasts.
+const logInterval = 10 * time.Second
+
 // maxLossLines is how many lost locks get a line of their own in each [logInterval].
 const maxLossLines = 5
 

@@ -58,10 +58,7 @@ func (l *Locker) notePauseRemedy(m *miss, list lease.Set, key string) {
 	}
 }
 
-// pauseNotice is until when no further pause is logged, on the clock of the Locker.
-type pauseNotice struct{ until atomic.Int64 }
-
-// longestSilence bounds that time, since the caller that was logged may give up, and another begin to wait.
+// longestSilence bounds the time without a line about a pause, since the caller that was logged may give up, and another begin to wait.
 const longestSilence = time.Minute
 
 // announcePause logs that a caller waits for a pause. However many callers wait, and
@@ -73,9 +70,8 @@ func (l *Locker) announcePause(m *miss) {
 		return
 	}
 
-	now, silentUntil := l.now(), l.pauseNotice.until.Load()
-	next := min(m.pauseEnd+pauseSlack, now+longestSilence)
-	if int64(now) < silentUntil || !l.pauseNotice.until.CompareAndSwap(silentUntil, int64(next)) {
+	now := l.now()
+	if _, ok := l.ration.Take("pause", now, min(m.pauseEnd+pauseSlack, now+longestSilence)); !ok {
 		return
 	}
 

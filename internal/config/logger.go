@@ -3,7 +3,8 @@ package config
 import (
 	"context"
 	"log/slog"
-	"sync"
+
+	"github.com/redquorum/go-redlock/internal/base/ration"
 )
 
 // DefaultLogger is the logger of a Locker that was given none. It passes its lines to
@@ -11,7 +12,7 @@ import (
 var DefaultLogger = slog.New(defaultHandler{})
 
 // saidByDefault is [poolhooks.Hooks.Said] for DefaultLogger. Some programs make a Locker for each lock.
-var saidByDefault sync.Map
+var saidByDefault ration.Ration
 
 type defaultHandler struct{}
 
