@@ -27,17 +27,17 @@ import (
 // The message says "is held by" only if a quorum has shown one holder or readers. Otherwise it says
 // "is held or wanted by".
 
-// gaveUp returns the miss of a caller whose wait has ended. own is that of its attempt, if that was cut short.
-func (w *wait) gaveUp(ctx context.Context, own *miss) *miss {
+// gaveUp returns the miss of a caller whose wait has ended. previous is that of its last whole attempt, and
+// own that of an attempt that was cut short. Each may be nil.
+func (w *wait) gaveUp(ctx context.Context, previous, own *miss) *miss {
 	w.local.crowding.HeadGaveUp()
-	w.stoppedBy = w.interrupted(ctx, cmp.Or(w.local.last.Load(), own))
-
 	if own != nil && own.cut != nil && own.cut.op == lease.Acquire && w.isHead() {
 		own.cut.reportTo(&w.local.news)
 	}
 
 	// A failure of the nodes is kept, since it names their causes.
 	last, asking := w.latestMiss()
+	last = cmp.Or(last, previous) // The news of a queue that it has joined since can be older.
 	if last == nil || last.is(ErrTaken) {
 		last = cmp.Or(w.outage(ctx, own, last != nil && last.showsKey(), asking), last, own)
 	}
@@ -47,10 +47,10 @@ func (w *wait) gaveUp(ctx context.Context, own *miss) *miss {
 // latestMiss returns the latest miss that held during the wait, or nil. asking is for how long the
 // caller's local queue has wanted a newer reply.
 func (w *wait) latestMiss() (_ *miss, asking time.Duration) {
-	news := w.local.news.get()
-	switch f, isTrusted, asking := news.Since(w.askedAt, w.locker.now()); {
+	reason := w.local.news.get().reason
+	switch f, isTrusted, asking := reason.Since(w.askedAt, w.locker.now()); {
 	case f == nil:
-		return w.last, asking
+		return nil, asking
 	case isTrusted:
 		return f.Miss, asking
 	default:
