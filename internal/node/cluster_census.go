@@ -21,9 +21,9 @@ type memberReply struct {
 	err      error
 }
 
-// admit judges the server of a new connection to an endpoint, after a census if there is a doubt.
+// admit judges the server of a new connection to an endpoint, after a census if that needs one.
 func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) error {
-	n.census(ctx, func(now time.Duration) bool { return n.view.Doubts(endpoint, s, now) }, &memberReply{endpoint: endpoint, server: s})
+	n.census(ctx, func(now time.Duration) bool { return n.view.NeedsCensusFor(endpoint, s, now) }, &memberReply{endpoint: endpoint, server: s})
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -40,7 +40,7 @@ func (n *direct) admit(ctx context.Context, endpoint string, s topology.Server) 
 	// If the pool is up, this is a second connection, such as a comparison, and says nothing about
 	// the one in use.
 	if m := n.members[endpoint]; m != nil && m.Stat().State != pool.Up {
-		m.shownAt, m.doubtful = now, false
+		m.shownAt, m.outOfTouch = now, false
 	}
 	return nil
 }

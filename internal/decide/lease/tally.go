@@ -21,8 +21,8 @@ func (t Tally) Denied() bool { return t.Refused > t.Nodes-t.Quorum() }
 // Unavailable reports whether so many nodes failed that no quorum can grant.
 func (t Tally) Unavailable() bool { return t.Failed > t.Nodes-t.Quorum() }
 
-// Doubtful reports whether some nodes have failed, and the tally is Unavailable or may still be.
-func (t Tally) Doubtful() bool {
+// MayBeUnavailable reports whether some nodes have failed, and the tally is Unavailable or may still be.
+func (t Tally) MayBeUnavailable() bool {
 	return t.Failed > 0 && t.Failed+t.Outstanding() > t.Nodes-t.Quorum()
 }
 
@@ -44,7 +44,7 @@ func (t Tally) Heard() bool { return t.Granted+t.Refused >= t.Quorum() || t.Unav
 // Worse reports whether t is further from winning than u, which is the tally of another list. The
 // worse one can speak for both: it wins only if both do, and it fails as soon as either does.
 func (t Tally) Worse(u Tally) bool {
-	for _, bad := range [...]func(Tally) bool{Tally.Unavailable, Tally.Denied, Tally.CannotWin, Tally.Doubtful, Tally.lacksQuorum} {
+	for _, bad := range [...]func(Tally) bool{Tally.Unavailable, Tally.Denied, Tally.CannotWin, Tally.MayBeUnavailable, Tally.lacksQuorum} {
 		if bad(t) != bad(u) {
 			return bad(t)
 		}

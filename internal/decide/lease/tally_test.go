@@ -51,7 +51,7 @@ func TestATallyKnowsWhatEveryEndingHasInCommon(t *testing.T) {
 					require.Equal(t, always(tally, not(won)), tally.CannotWin(), "%+v", tally)
 					require.Equal(t, always(tally, denied), tally.Denied(), "%+v", tally)
 					require.Equal(t, always(tally, unavailable), tally.Unavailable(), "%+v", tally)
-					require.Equal(t, f > 0 && !always(tally, not(unavailable)), tally.Doubtful(), "%+v", tally)
+					require.Equal(t, f > 0 && !always(tally, not(unavailable)), tally.MayBeUnavailable(), "%+v", tally)
 					known := slices.ContainsFunc([]func(lease.Tally) bool{won, denied, unavailable}, func(why func(lease.Tally) bool) bool {
 						return always(tally, why)
 					})

@@ -43,16 +43,16 @@ type memberReply struct {
 	members members
 }
 
-// Doubts reports whether a census should come before the server of a new connection is judged.
-func (c *Cluster) Doubts(endpoint string, s Server, now time.Duration) bool {
+// NeedsCensusFor reports whether a census should come before the server of a new connection is judged.
+func (c *Cluster) NeedsCensusFor(endpoint string, s Server, now time.Duration) bool {
 	if !c.known() {
 		return len(c.listed) > 1 && !s.HidesMap
 	}
-	last, doubted := c.doubtedAt[endpoint]
-	return c.Judge(endpoint, s) != nil && (!doubted || now >= last+troubleCensusEvery || slices.Contains(c.masters(), endpoint))
+	last, caused := c.causedCensusAt[endpoint]
+	return c.Judge(endpoint, s) != nil && (!caused || now >= last+troubleCensusEvery || slices.Contains(c.masters(), endpoint))
 }
 
-// CensusDue reports whether a cluster that is in use needs a census without a particular doubt.
+// CensusDue reports whether a cluster that is in use needs a census without a particular cause.
 func (c *Cluster) CensusDue(now time.Duration, troubled Troubled) bool {
 	named := func(endpoint string) bool { return isName(hostOf(endpoint)) }
 	return c.known() && now >= c.censusAt+troubleCensusEvery &&
@@ -86,9 +86,9 @@ func (s *Census) Add(endpoint string, server Server) {
 	c := s.cluster
 	c.noteNode(endpoint, server)
 
-	maps.DeleteFunc(c.doubtedAt, func(_ string, at time.Duration) bool { return c.censusAt >= at+troubleCensusEvery })
+	maps.DeleteFunc(c.causedCensusAt, func(_ string, at time.Duration) bool { return c.censusAt >= at+troubleCensusEvery })
 	if c.known() && c.Judge(endpoint, server) != nil {
-		c.doubtedAt[endpoint] = c.censusAt
+		c.causedCensusAt[endpoint] = c.censusAt
 	}
 
 	if server.Clustered && !server.hasMap() && !server.HidesMap {

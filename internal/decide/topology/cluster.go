@@ -18,8 +18,8 @@ var (
 	errUndecided = errors.New("the listed addresses lead to different clusters")
 )
 
-// Troubled reports whether the server at an endpoint fails, or has last refused in a way that casts
-// doubt on its view of the cluster.
+// Troubled reports whether the server at an endpoint fails, or has last refused in a way that suggests
+// an outdated view of the cluster.
 type Troubled func(endpoint string) bool
 
 // Cluster is what is known of the Redis Cluster to which the listed addresses lead, if they do.
@@ -38,14 +38,14 @@ type Cluster struct {
 
 	lastVoters []string // the endpoints of the majority in the latest [Election] that had one
 
-	turn      int // rotates the witnesses
-	censusAt  time.Duration
-	doubtedAt map[string]time.Duration // when the server at an endpoint has last caused a census
+	turn           int // rotates the witnesses
+	censusAt       time.Duration
+	causedCensusAt map[string]time.Duration // when the server at an endpoint has last caused a census
 }
 
 // NewCluster returns a cluster of which only the listed addresses are known. There is at least one.
 func NewCluster(listed []string) *Cluster {
-	return &Cluster{listed: listed, nodeAt: map[string]string{}, doubtedAt: map[string]time.Duration{}}
+	return &Cluster{listed: listed, nodeAt: map[string]string{}, causedCensusAt: map[string]time.Duration{}}
 }
 
 // members is the identities of the servers in a map.

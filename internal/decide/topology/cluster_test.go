@@ -72,11 +72,11 @@ func TestAServerMustShowMostOfTheKnownMembers(t *testing.T) {
 	} {
 		if err := c.Admit(at("b"), test.server, 0); test.err == "" {
 			require.NoError(t, err)
-			assert.False(t, c.Doubts(at("b"), test.server, 0))
+			assert.False(t, c.NeedsCensusFor(at("b"), test.server, 0))
 		} else {
 			require.ErrorContains(t, err, test.err)
 			require.Error(t, c.Update(at("b"), test.server, 0, troubled()))
-			assert.True(t, c.Doubts(at("b"), test.server, 0))
+			assert.True(t, c.NeedsCensusFor(at("b"), test.server, 0))
 		}
 		assert.Equal(t, "ad be cf", shardsOf(c))
 	}
@@ -142,17 +142,17 @@ func TestTheRulesOfACensus(t *testing.T) {
 
 func TestNoListedAddressOfSeveralIsBelievedWithoutACensus(t *testing.T) {
 	c := topology.NewCluster([]string{at("a"), at("b")})
-	assert.True(t, c.Doubts(at("a"), shows("x y"), 0))
+	assert.True(t, c.NeedsCensusFor(at("a"), shows("x y"), 0))
 	require.Error(t, c.Admit(at("a"), shows("x y"), 0))
 	assert.Empty(t, shardsOf(c))
 }
 
 func TestAServerWithoutSlotsCausesACensusAtOnceButNotOften(t *testing.T) {
 	c := knowing("ad", at("a"), at("d"))
-	require.True(t, c.Doubts(at("d"), shows("x"), time.Second))
+	require.True(t, c.NeedsCensusFor(at("d"), shows("x"), time.Second))
 	c.Census(time.Second, troubled()).Add(at("d"), shows("x"))
-	assert.False(t, c.Doubts(at("d"), shows("x"), 2*time.Second))
-	assert.True(t, c.Doubts(at("d"), shows("x"), 10*time.Second))
+	assert.False(t, c.NeedsCensusFor(at("d"), shows("x"), 2*time.Second))
+	assert.True(t, c.NeedsCensusFor(at("d"), shows("x"), 10*time.Second))
 }
 
 func TestACensusIsDueForTroubleAndForNames(t *testing.T) {

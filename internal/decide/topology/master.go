@@ -67,8 +67,8 @@ func (m Master) is(s Server) bool {
 // lead there, too. A host name does not do: it may move to a new server while the Sentinels still
 // show the run id of the old one.
 func (m Master) Vouches(s Server) bool {
-	doubtful := func(c Nomination) bool { return c.RunID != s.RunID || isName(hostOf(c.Endpoint)) }
-	return m.majority && s.RunID != "" && !slices.ContainsFunc(m.nominations, doubtful)
+	inexact := func(c Nomination) bool { return c.RunID != s.RunID || isName(hostOf(c.Endpoint)) }
+	return m.majority && s.RunID != "" && !slices.ContainsFunc(m.nominations, inexact)
 }
 
 // Admit returns an error if the master's address has led to another server than the Sentinels see.

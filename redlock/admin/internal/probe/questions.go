@@ -144,7 +144,7 @@ func (s subject) compareRate(ctx context.Context, first pool.Reply) error {
 		return cmp.Or(first.Err, again[0].Err, errNoTime)
 	}
 
-	// Each doubt counts in the clock's favour, so slow replies can hide a difference but never cause one.
+	// Each uncertainty counts in the clock's favour, so slow replies can hide a difference but never cause one.
 	gained := second.Offset - s.Clock.Offset
 	certain := max(0, gained.Abs()-s.Clock.Margin-second.Margin)
 	s.RateOff = math.Copysign(float64(certain), float64(gained)) / float64(again[0].Received-first.Sent)
