@@ -244,14 +244,14 @@ func TestTheDateOfARunAndTheTombstoneOfABreakKeepTheirForm(t *testing.T) {
 	})
 }
 
-func TestAWaiterOfFormat6IsWokenAtEveryNodeAndOursHaveItsForm(t *testing.T) {
+func TestAWaiterOfFormat6IsWokenAtEveryNode(t *testing.T) {
 	onStoredData(t, 3, func(t *testing.T, s storedData) {
 		k := held(t, s.Cluster)
 		got := wait(t.Context(), s.locker)
 		time.Sleep(time.Second)
 		var calls []func() string
 		for node := range s.Len() {
-			require.Regexp(t, `^\w+\+ \d+ \d+$`, queued(t, s.Cluster, node))
+			require.Regexp(t, `^\w+ \d+ \d+$`, queued(t, s.Cluster, node))
 			calls = append(calls, s.addWaiter(node, "redlock:queue:job", "PROCESS+"))
 		}
 

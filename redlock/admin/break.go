@@ -23,7 +23,7 @@ var (
 	ErrWrongType = errors.New("redlock: the key holds other data than a lock")
 
 	// ErrForeign says that [Admin.Break] has left a key alone because its value is not certainly a token
-	// of this library. It may be the lock of another library or of an earlier version, or other data.
+	// of this library. It may be the lock of another library, or other data.
 	ErrForeign = errors.New("redlock: the key is not certainly a lock of this library")
 )
 
@@ -57,8 +57,8 @@ var (
 // With [redlock.WithPrevious], Break acts on both lists, and a majority of each must confirm.
 func (a *Admin) Break(ctx context.Context, s *Status) error { return a.breakLock(ctx, s, false) }
 
-// BreakForeign is [Admin.Break] for the lock of another library, or for that of an earlier version
-// without a key prefix. It deletes any string with a TTL, so make sure that the name is a lock's.
+// BreakForeign is [Admin.Break] for the lock of another library. It deletes any string with a TTL, so make
+// sure that the name is a lock's.
 func (a *Admin) BreakForeign(ctx context.Context, s *Status) error { return a.breakLock(ctx, s, true) }
 
 // Breakable returns the [ErrNoTTL], [ErrWrongType] or [ErrForeign] with which [Admin.Break] refuses the status, or nil.
@@ -74,7 +74,7 @@ func (s Status) Breakable() (err error) {
 		case !n.Held || doomed[n.Token()].on == 0:
 		case n.TTL == Forever:
 			return noTTL(s.Name)
-		case !s.isOurs(n.Token()):
+		case !n.ours:
 			err = errtext.Wrap(ErrForeign, "%q was not broken: its value is not certainly a token of this library, so it may be other data", s.Name)
 		}
 	}

@@ -142,12 +142,6 @@ func (s *Status) setToken(value string) {
 	}
 }
 
-// isOurs reports whether some node shows that a value is a token of this library. In a move, only one
-// list may have the key prefix that proves it.
-func (s *Status) isOurs(value string) bool {
-	return slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ours && n.Token() == value })
-}
-
 // compareLists sets s.NodesDiffer if a token on a node is the first to show such a holder. The marker
 // of a shared lock looks like a token, but has no mark. A key that never ends is other data.
 func (s *Status) compareLists(lists lease.Lists, node int, value, owner string) {

@@ -226,9 +226,8 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 				Addr: a.locker.Nodes[node].Name(), Held: key.Held, TTL: key.TTL,
 				FencingToken: uint64(key.Fence), Err: cmp.Or(r.Err, asReply(key.Err)), List: listOf(lists, node), token: secret.New(key.Value),
 			}
-			s.Nodes[node].ours = a.isOurs(node, key.Value)
-			// What follows the dot in other data may be a secret.
-			if s.Nodes[node].ours || token.HasDefaultOwner(key.Value) {
+			if isToken(key.Value) { // What follows the dot in other data may be a secret.
+				s.Nodes[node].ours = true
 				s.Nodes[node].Owner = secret.Shown(token.Owner(key.Value))
 			}
 		}
@@ -239,13 +238,7 @@ func (a *Admin) readLocks(ctx context.Context, failed []error, op string, names 
 	return locks, nil
 }
 
-// isOurs reports whether a value on a node is certainly a token of this library. The tokens of earlier
-// versions have no checksum, so only a key prefix tells them from other data of their shape.
-func (a *Admin) isOurs(node int, value string) bool {
-	return isToken(value) || (a.prefixAt(node) != "" && token.HasShape(value))
-}
-
-// isToken reports whether a value is this library's wherever it is found.
+// isToken reports whether a value is certainly this library's.
 func isToken(value string) bool {
 	return token.IsOurs(value) || scripts.IsShared(value) || value == scripts.Tombstone
 }

@@ -131,7 +131,7 @@ func ListLine(s *admin.Status) string {
 // LeftOutTexts says what a listing has not shown, and how to see it.
 func LeftOutTexts(left admin.LeftOut) (texts []string) {
 	if left.OtherKeys > 0 {
-		texts = append(texts, fmt.Sprintf("left out %s, which may be data, or locks of other libraries or earlier versions; "+
+		texts = append(texts, fmt.Sprintf("left out %s, which may be data, or locks of other libraries; "+
 			"to see such locks, give a key prefix or a pattern, as in 'order:*'", Plural(left.OtherKeys, "other key")))
 	}
 	if left.Locks > 0 {
