@@ -78,8 +78,7 @@ func (o *outage) pass(d time.Duration, causes ...error) []error {
 	o.causes = causes
 	o.mu.Unlock()
 
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -279,8 +279,7 @@ func TestAContextThatEndsDoesNotEndTheRenewal(t *testing.T) {
 			require.Equal(t, "renew", requireQuorumError(t, err).Op)
 		})
 		require.Equal(t, 30*time.Millisecond, elapsed)
-		time.Sleep(70 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(70 * time.Millisecond)
 		require.Equal(t, validFor(redlock.DefaultTTL)-100*time.Millisecond, k.Validity())
 	})
 }
@@ -373,8 +372,7 @@ func TestTheLocksContextOfALostLockHasEnded(t *testing.T) {
 		k := acquired(t, l, job)
 		early, cancel := k.Context(t.Context())
 		defer cancel()
-		time.Sleep(redlock.DefaultTTL)
-		synctest.Wait()
+		synctest.Sleep(redlock.DefaultTTL)
 		late, cancel := k.Context(t.Context())
 		defer cancel()
 		for _, ctx := range []context.Context{early, late} {

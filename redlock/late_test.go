@@ -93,14 +93,12 @@ func TestADueRenewalIsSentAfterTheMachineSlept(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		bent.Sleep(ttl / 2)
 		require.Less(t, k.Validity(), ttl/2)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Greater(t, k.Validity(), validFor(ttl)-3*time.Second, "renewed within a second")
 
 		require.True(t, l.Watching())
 		release(t, k)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.False(t, l.Watching(), "it ends with the last lock")
 
 		k = acquired(t, l, job, redlock.WithTTL(ttl))
@@ -108,8 +106,7 @@ func TestADueRenewalIsSentAfterTheMachineSlept(t *testing.T) {
 		done := k.Done()
 		time.Sleep(3 * time.Second)
 		bent.Sleep(ttl)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.True(t, isDone(done))
 	})
 }

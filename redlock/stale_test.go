@@ -48,8 +48,7 @@ func TestAStaleConnectionCostsNoOperation(t *testing.T) {
 				var epoch atomic.Int32
 				l := newLocker(t, c, goingStale(c.Dial, &epoch, write))
 				forget := func() {
-					time.Sleep(time.Second)
-					synctest.Wait()
+					synctest.Sleep(time.Second)
 					epoch.Add(1)
 				}
 				k := acquired(t, l, job)
@@ -76,8 +75,7 @@ func TestAReleaseThatIsSentTwiceToARestartedServerIsNoLoss(t *testing.T) {
 		k := acquired(t, l, job)
 		c.Node(0).Stop()
 		require.NoError(t, c.Node(0).Restart())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		epoch.Add(1)
 		require.NoError(t, k.Release(t.Context()))
 	})

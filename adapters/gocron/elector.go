@@ -148,7 +148,7 @@ func (e *Elector) elect(ctx context.Context, _ ...redlock.LockOption) (*redlock.
 		if !errors.Is(err, redlock.ErrTaken) {
 			return term, err
 		}
-		if taken := (*redlock.QuorumError)(nil); errors.As(err, &taken) {
+		if taken, ok := errors.AsType[*redlock.QuorumError](err); ok {
 			e.previous.saw(asked, taken.TTL, s.keySpread())
 		}
 

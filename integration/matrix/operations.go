@@ -335,8 +335,8 @@ func (t *try) judgeError() {
 	if strings.Contains(text, password) {
 		t.problem("the error shows the password: %q", text)
 	}
-	var failed *redlock.QuorumError
-	if !errors.As(t.err, &failed) {
+	failed, ok := errors.AsType[*redlock.QuorumError](t.err)
+	if !ok {
 		if t.got != Lost && t.got != Expires {
 			t.problem("the error has no QuorumError: %v", t.err)
 		}
@@ -381,8 +381,8 @@ func (t *try) judgeKnown(ctx context.Context) {
 
 // blames reports whether the text of the error has the address of every node that has the fault, with the cause.
 func (u *unit) blames(err error, cause string) bool {
-	var failed *redlock.QuorumError
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok {
 		return false
 	}
 	return !slices.ContainsFunc(failed.Nodes, func(n redlock.NodeError) bool {

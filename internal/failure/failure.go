@@ -101,8 +101,7 @@ func Permanent(err error) bool {
 
 // RemoteAlert returns the TLS alert with which the server has ended a connection, or nil.
 func RemoteAlert(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return op.Err
 	}
 	return nil

@@ -47,7 +47,7 @@ func Plain(err error, node string) string {
 		}
 
 		cause := network.Err.Error()
-		if call := (*os.SyscallError)(nil); errors.As(network.Err, &call) {
+		if call, ok := errors.AsType[*os.SyscallError](network.Err); ok {
 			cause = call.Err.Error()
 		}
 		if network.Addr != nil && !strings.Contains(node+" "+before, network.Addr.String()) {

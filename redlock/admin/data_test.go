@@ -209,8 +209,7 @@ func TestWatchCountsTheLocksThatItHasNoRoomFor(t *testing.T) {
 		assert.Equal(t, admin.LeftOut{OtherKeys: 1, Locks: 2}, left.Load())
 
 		c.Node(0).Delete(found[0].Name)
-		time.Sleep(3 * admin.DefaultInterval)
-		synctest.Wait()
+		synctest.Sleep(3 * admin.DefaultInterval)
 		later := w.all()
 		require.Len(t, later, 2)
 		assert.Equal(t, admin.NoticeFound, later[1].Kind, "it was held before")

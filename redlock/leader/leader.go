@@ -199,8 +199,8 @@ func (c *candidate) result() error {
 
 // permanent reports whether there can be no quorum until some configuration is changed.
 func permanent(err error) bool {
-	var failed *redlock.QuorumError
-	if !errors.As(err, &failed) || len(failed.Nodes) == 0 {
+	failed, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok || len(failed.Nodes) == 0 {
 		return false
 	}
 

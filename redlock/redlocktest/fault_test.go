@@ -130,8 +130,7 @@ func TestDelayedCommandsAreExecutedLateAndTogether(t *testing.T) {
 		for _, key := range []string{"a", "b"} {
 			send(t, conn, "SET", key, "value")
 		}
-		time.Sleep(time.Second - 1)
-		synctest.Wait()
+		synctest.Sleep(time.Second - 1)
 		assert.Empty(t, n.Keys())
 		for range 2 {
 			_, err := conn.Receive()
@@ -153,8 +152,7 @@ func TestADelayedCommandOutlivesItsConnection(t *testing.T) {
 		n.SetDelay(time.Second)
 		send(t, conn, "SET", "key", "value")
 		require.NoError(t, conn.Close())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		assert.Equal(t, []string{"key"}, n.Keys())
 		assert.Zero(t, n.Connections())
 	})

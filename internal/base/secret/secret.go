@@ -128,8 +128,8 @@ func Cleaned(err error) error {
 }
 
 func withoutAssignmentInPath(err error) error {
-	var failed *net.OpError
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*net.OpError](err)
+	if !ok {
 		return err
 	}
 	socket, ok := failed.Addr.(*net.UnixAddr)

@@ -62,7 +62,7 @@ func requireEnded(t *testing.T, conn redis.Conn) {
 	t.Helper()
 	_, err := redis.ReceiveWithTimeout(conn, 5*time.Second)
 	require.Error(t, err)
-	if timeout := net.Error(nil); errors.As(err, &timeout) {
+	if timeout, ok := errors.AsType[net.Error](err); ok {
 		require.False(t, timeout.Timeout(), "the connection should have ended: %v", err)
 	}
 }

@@ -252,8 +252,8 @@ func (w *world) failed(p *process, err error, c call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.endedLocked(p, c)
-	var failed *redlock.QuorumError
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok {
 		if !errors.Is(err, redlock.ErrClosed) && !errors.Is(err, redlock.ErrLost) {
 			w.violatedLocked("%s: %s %v: %v", p, c.how, c.names, err)
 		}
@@ -423,8 +423,8 @@ func (w *world) countedLocked(p *process, failed *redlock.QuorumError) {
 // undecided judges the claim of a renewal, a release or a Resume of a lock that
 // h holds that the replies decided nothing.
 func (w *world) undecided(p *process, h *holder, err error, until time.Time) {
-	var failed *redlock.QuorumError
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok {
 		return
 	}
 	w.mu.Lock()

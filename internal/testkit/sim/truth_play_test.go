@@ -413,8 +413,8 @@ func (h *chronicle) noteKeysLocked(x exchange, store *sim.Store, shown bool) {
 
 // pauseOf returns the pause that an error claims, or 0.
 func pauseOf(err error) time.Duration {
-	var missed *redlock.QuorumError
-	if !errors.As(err, &missed) {
+	missed, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok {
 		return 0
 	}
 	return missed.Pause

@@ -202,7 +202,7 @@ type goredisError interface {
 // redigoError returns err without secrets, and as a redigo.Error if it is the server's reply. Any
 // other error breaks the pipe, and leaves the outcome of its commands unknown.
 func redigoError(err error, token string) error {
-	if reply := goredisError(nil); errors.As(err, &reply) {
+	if reply, ok := errors.AsType[goredisError](err); ok {
 		err = redigo.Error(reply.Error())
 	}
 	if err = secret.Cleaned(err); err == nil || len(token) < minSecret || !strings.Contains(err.Error(), token) {
@@ -210,7 +210,7 @@ func redigoError(err error, token string) error {
 	}
 
 	// A hook or a wrapper has added the command to the error.
-	if reply := redigo.Error(""); errors.As(err, &reply) {
+	if reply, ok := errors.AsType[redigo.Error](err); ok {
 		return redigo.Error(strings.ReplaceAll(string(reply), token, "[token]"))
 	}
 	return errors.New(strings.ReplaceAll(err.Error(), token, "[token]"))
