@@ -114,6 +114,7 @@ func TestTheCommandHasTheLibrarysDefaultsForNodes(t *testing.T) {
 	require.NoError(t, err)
 	defer theirs.Close()
 	for _, got := range []pool.Config{node.SetOf(ours).Node, node.SetOf(ours).Previous.Node} {
+		got.Hooks.Hints = node.SetOf(theirs).Node.Hooks.Hints // They name the command's variables.
 		assert.EqualExportedValues(t, node.SetOf(theirs).Node, got, "give nodeOptions the same default")
 	}
 }

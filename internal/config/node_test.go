@@ -60,7 +60,7 @@ func with(field reflect.StructField) (n pool.Config) {
 
 func TestEveryFieldOfAPoolHasASource(t *testing.T) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[pool.Config]()) {
-		if !field.IsExported() {
+		if field.Name == "Hooks" { // No program sets them.
 			continue
 		}
 		want, classified := sources[field.Name]
@@ -85,7 +85,7 @@ func TestSentinelsGetEveryFieldButThoseOfTheMaster(t *testing.T) {
 		"KeyPrefix", "Monitor",
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[pool.Config]()) {
-		if !field.IsExported() {
+		if field.Name == "Hooks" { // No program sets them.
 			continue
 		}
 		group := with(field)
