@@ -1,7 +1,6 @@
 package redlock_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -218,20 +217,24 @@ func TestATermOfFormat5BeginsNoFurtherPause(t *testing.T) {
 	}
 }
 
-// The character before the dot says that the runner had three nodes. Without that mark, the value
-// could be other data.
-func TestARunWithTheMarkOfFormat5Counts(t *testing.T) {
-	onStoredData(t, 3, func(t *testing.T, s storedData) {
-		s.set(job, "3q2-7wAAAAAAAAAAAAAAAD.ann", time.Minute)
-		ran, err := s.locker.DoOnce(t.Context(), job, time.Minute, func(context.Context, *redlock.Lock) error { return nil })
-		require.NoError(t, err)
-		require.False(t, ran)
-	})
+// The character before the dot says that the runner had three nodes. A token without a checksum could be
+// other data, so the caller is told that the job may not have run.
+func TestARunOfFormat5KeepsTheJobFromRunningAgain(t *testing.T) {
+	for value, want := range map[string]error{"3q2-7wAAAAAAAAAA3Fh0Uj.ann": nil, "3q2-7wAAAAAAAAAAAAAAAD.ann": redlock.ErrNoQuorum} {
+		t.Run(value, func(t *testing.T) {
+			onStoredData(t, 3, func(t *testing.T, s storedData) {
+				s.set(job, value, time.Minute)
+				ran, err := s.locker.DoOnce(t.Context(), job, time.Minute, noWork)
+				require.ErrorIs(t, err, want)
+				require.False(t, ran)
+			})
+		})
+	}
 }
 
 func TestTheDateOfARunAndTheTombstoneOfABreakKeepTheirForm(t *testing.T) {
 	onStoredData(t, 3, func(t *testing.T, s storedData) {
-		s.set(job, "3q2-7wAAAAAAAAAAAAAAAD.ann~redlock:946684800000", time.Minute)
+		s.set(job, "3q2-7wAAAAAAAAAA2GJ2-z.ann~redlock:946684800000", time.Minute)
 		s.set("other", "redlock-break-is-going.redlock break", time.Minute)
 		for name, owner := range map[string]string{job: "ann", "other": "redlock break"} {
 			_, err := s.locker.TryAcquire(t.Context(), name)

@@ -1,7 +1,6 @@
 package redlock_test
 
 import (
-	"context"
 	"strings"
 	"sync"
 	"testing"
@@ -242,14 +241,4 @@ func TestOnlyALockOfOursCountsAsARun(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestARunOfTheReleasedVersionCounts(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 1)
-		c.Node(0).Set(job, "Zk3v9QpLm2Xc7RtY8uWb1B.web1:7", window) // It has a mark, but no checksum.
-		ran, err := plainLocker(t, c, c.Addrs()).DoOnce(t.Context(), job, window, func(context.Context, *redlock.Lock) error { return errTest })
-		require.NoError(t, err)
-		require.False(t, ran)
-	})
 }

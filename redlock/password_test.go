@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redquorum/go-redlock/internal/decide/lease"
+	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 	"github.com/redquorum/go-redlock/redlock/leader"
@@ -44,10 +46,9 @@ func TestTextWithAPasswordIsRefusedAndNotShown(t *testing.T) {
 
 func TestAPasswordThatAnotherProgramHasStoredIsNotShown(t *testing.T) {
 	synctest.Test(parallel(t), func(t *testing.T) {
-		const id = "3q2-7wAAAAAAAAAAAAAAAA."
 		c := newCluster(t, 1)
-		c.Node(0).Set("lock:"+job, id+urlWithPassword, time.Minute)
-		c.Node(0).Set("lock:"+urlWithPassword, id+"ann", time.Minute)
+		c.Node(0).Set("lock:"+job, token.New(urlWithPassword, lease.Unmarked), time.Minute)
+		c.Node(0).Set("lock:"+urlWithPassword, token.New("ann", lease.Unmarked), time.Minute)
 		l := plainLocker(t, c, c.Addrs(), redlock.WithKeyPrefix("lock:"))
 
 		_, err := l.TryAcquire(t.Context(), job)

@@ -19,7 +19,7 @@ func TestOnlyASkipOfRunOnceEndsWithStatusZero(t *testing.T) {
 	t.Parallel()
 	cluster := redlocktest.Start(t, 1)
 	cluster.Node(0).Set("stuck", "other data", 0)
-	cluster.Node(0).Set("hourly", "AAAAAAAAAAAAAAAAAAAAAB.the last run", time.Minute)
+	cluster.Node(0).Set("hourly", tokenOf("the last run"), time.Minute)
 	cluster.Node(0).Set("cached", "other data", time.Hour)
 	unfit := filepath.Join(t.TempDir(), "unfit")
 	require.NoError(t, os.WriteFile(unfit, []byte("#!/no/such/interpreter\n"), 0o700)) //nolint:gosec // It is executed.

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/servers"
+	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/admin"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -21,7 +22,7 @@ import (
 
 // This file is about nodes that have other data beside the locks.
 
-// shaped can be the token of an earlier version, or the selector and the verifier of a link.
+// shaped looks like a token, but is the selector and the verifier of a link.
 const shaped = "Zk3v9QpLm2Xc7RtY8uWb1F.verifier"
 
 func setAll(c *redlocktest.Cluster, key, value string, ttl time.Duration) {
@@ -48,7 +49,7 @@ func TestWithoutAPrefixOrAPatternOnlyLocksThatAreCertainlyOursAreListed(t *testi
 	}{
 		{"", "", nil, 4},
 		{"", "*", map[string]string{"session": "", "reset": ""}, 0},
-		{"lock:", "", map[string]string{"session": "", "reset": "verifier"}, 0},
+		{"lock:", "", map[string]string{"session": "", "reset": ""}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
@@ -138,7 +139,7 @@ func TestBreakDeletesOtherValuesOnlyIfAskedToAndNoKeyWithoutATTL(t *testing.T) {
 		{"", "1500", 0, admin.ErrNoTTL},
 		{"", "1500", time.Hour, admin.ErrForeign},
 		{"", shaped, time.Hour, admin.ErrForeign},
-		{"lock:", shaped, time.Hour, nil},
+		{"lock:", shaped, time.Hour, admin.ErrForeign},
 		{"lock:", shaped, 0, admin.ErrNoTTL},
 		{"lock:", "1500", time.Hour, admin.ErrForeign},
 	} {
@@ -247,15 +248,14 @@ func TestWatchNamesNoMoreReadersThanItHasRoomFor(t *testing.T) {
 	})
 }
 
-// A token of the released version has no checksum, so other data can look the same. The mark says that
-// its client has one node.
+// The mark of either value says that its client has one node.
 func TestAHolderWithOtherNodesIsAnErrorOnlyIfItIsCertainlyALock(t *testing.T) {
 	const label = "user:4711"
-	for prefix, want := range map[string]admin.Level{"locks:": admin.LevelError, "": admin.LevelWarning} {
+	for value, want := range map[string]admin.Level{token.New(label, 1): admin.LevelError, "Zk3v9QpLm2Xc7RtY8uWb1B." + label: admin.LevelWarning} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
-			c.Node(0).Set(prefix+job, "Zk3v9QpLm2Xc7RtY8uWb1B."+label, time.Hour)
-			report, err := newLocker(t, c, redlock.WithKeyPrefix(prefix)).Check(t.Context())
+			c.Node(0).Set(job, value, time.Hour)
+			report, err := newLocker(t, c).Check(t.Context())
 			require.NoError(t, err)
 
 			i := slices.IndexFunc(report.Findings, func(f admin.Finding) bool { return f.What == "holders" })
@@ -264,15 +264,6 @@ func TestAHolderWithOtherNodesIsAnErrorOnlyIfItIsCertainlyALock(t *testing.T) {
 			assert.Equal(t, want == admin.LevelError, strings.Contains(report.Findings[i].Seen, label))
 		})
 	}
-}
-
-func TestAHolderOfTheReleasedVersionIsShownByItsDefaultLabel(t *testing.T) {
-	synctest.Test(parallel(t), func(t *testing.T) {
-		c := newCluster(t, 1)
-		setAll(c, job, "Zk3v9QpLm2Xc7RtY8uWb1B.web1:4711", time.Hour)
-		found, _ := owners(t, newLocker(t, c).Admin, "*")
-		assert.Equal(t, map[string]string{job: "web1:4711"}, found)
-	})
 }
 
 func TestALockThatIsReleasedDuringAListingIsNoOtherKey(t *testing.T) {

@@ -131,7 +131,7 @@ func TestAListingIsCompleteWithoutAMinority(t *testing.T) {
 }
 
 func TestOtherDataIsNotListed(t *testing.T) {
-	const ours, uuid = "0123456789012345678901.me", "0b5f1c4e-6f0c-4f6e-9d0c-1c2f2c5b8f55"
+	ours, uuid := tokenOf("me"), "0b5f1c4e-6f0c-4f6e-9d0c-1c2f2c5b8f55"
 	for name, test := range map[string]struct {
 		value string
 		ttl   time.Duration
