@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/refusal"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/leader"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -89,6 +90,7 @@ func loadUnder(t *testing.T, u use, waits bool, fault func(*redlocktest.Node)) (
 }
 
 func TestANodeThatKeepsReplyingWithErrorsIsNotFlooded(t *testing.T) {
+	harness.Slow(t)
 	wordings := refusal.Wordings()
 	replies := map[refusal.Kind]string{refusal.Other: "ERR nobody has seen this before"}
 	for _, beginning := range slices.Sorted(maps.Keys(wordings)) {

@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -10,7 +11,13 @@ import (
 	"github.com/redquorum/go-redlock/redlock"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// An example cannot skip itself, and this one waits out two pauses in real time.
+	if flag.Parse(); testing.Short() && flag.Lookup("test.skip").Value.String() == "" {
+		_ = flag.Set("test.skip", "^ExampleWithFailoverGuard$")
+	}
+	goleak.VerifyTestMain(m)
+}
 
 const job = harness.Job
 

@@ -89,6 +89,7 @@ func TestALockIsRestoredAlthoughItsValueWasDropped(t *testing.T) {
 }
 
 func TestOnlySoManyLocksThatAreLeftToExpireStayInMemory(t *testing.T) {
+	harness.Slow(t)
 	const pinned, further = 4096, 10
 	synctest.Test(parallel(t), func(t *testing.T) {
 		c := newCluster(t, 1)

@@ -53,6 +53,7 @@ func (j *cronJob) requireRuns(t *testing.T, l *redlock.Locker, want bool) {
 }
 
 func TestDoOnceRunsAJobOncePerPeriodOnTenReplicas(t *testing.T) {
+	harness.Slow(t)
 	const period, periods = 10 * time.Minute, 2
 	for name, test := range map[string]struct {
 		takes time.Duration

@@ -20,6 +20,7 @@ import (
 
 	"github.com/redquorum/go-redlock/clock"
 	jobrules "github.com/redquorum/go-redlock/internal/decide/job"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/token"
 	"github.com/redquorum/go-redlock/redlock"
 	"github.com/redquorum/go-redlock/redlock/redlocktest"
@@ -153,6 +154,7 @@ func TestConcurrentUnconfirmedReleasesAreLoggedOnceAndAllCounted(t *testing.T) {
 // The ration holds back the warning for the second cause. If that cause were stored after the vote
 // has ended the first, the log would tell of a second end.
 func TestAnObstacleEndsOnceThoughAnotherShardReportsDuringTheVote(t *testing.T) {
+	harness.Slow(t)
 	const rounds = 8
 	log := logOfRace(t, func(t *testing.T, l *redlock.Locker, c *redlocktest.Cluster) {
 		for range rounds {

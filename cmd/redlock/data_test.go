@@ -62,20 +62,21 @@ func TestInspectCallsAKeyWithoutATTLNeitherHeldNorFree(t *testing.T) {
 }
 
 func TestBreakRefusesOtherDataBeforeItAsks(t *testing.T) {
+	t.Parallel()
 	cluster, env := clusterWithData(t)
 	for want, args := range map[string][]string{
 		`^redlock: "account" was not broken: its key has no TTL[^-]*$`: {"--yes", "--foreign", "account"},
 		`^redlock: "reset" was not broken: .* pass --foreign\n$`:       {"--yes", "reset"},
 		`^redlock: "reset" was not broken: its value`:                  {"reset"},
 	} {
-		status, out, errs := program(t.Context(), env, append([]string{"break"}, args...)...)
+		status, out, errs := programApart(t, env, append([]string{"break"}, args...)...)
 		assert.Equal(t, exitFailed, status)
 		assert.Regexp(t, want, errs)
 		assert.NotContains(t, out+errs, "verifier")
 		assert.Len(t, cluster.Holders(args[len(args)-1]), 1)
 	}
 
-	status, _, _ := program(t.Context(), env, "break", "--yes", "--foreign", "reset")
+	status, _, _ := programApart(t, env, "break", "--yes", "--foreign", "reset")
 	assert.Equal(t, exitOK, status)
 	assert.Empty(t, cluster.Holders("reset"))
 }

@@ -9,3 +9,11 @@ func Size[T ~int | ~int64](full, short T) T {
 	}
 	return full
 }
+
+// Slow keeps a test that takes seconds out of the quick run. make test-full and make test-race run it.
+func Slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it is too slow for the quick run")
+	}
+}

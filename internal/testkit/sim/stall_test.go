@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/decide/outage"
+	"github.com/redquorum/go-redlock/internal/testkit/harness"
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
 	"github.com/redquorum/go-redlock/redlock"
 )
@@ -89,6 +90,7 @@ func TestAFleetRecoversFromAStall(t *testing.T) {
 
 // The process also takes other locks, so it has been dialling for some time when the renewal is due.
 func TestPatienceWithDialsCostsNoHeldLock(t *testing.T) {
+	harness.Slow(t)
 	for age := time.Duration(0); age < redlock.DefaultTTL/3; age += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			v := newService(t)
