@@ -24,7 +24,7 @@ import (
 )
 
 // This file reads the keys that guard.lua, evicted.lua and homes.lua write, and draws their conclusions
-// without writing. No lock depends on it.
+// without writing. A test compares the two.
 
 // ErrGuardKeys is a [Forecast.Refusal].
 var ErrGuardKeys = errors.New("cannot read the guard's keys")
@@ -246,7 +246,7 @@ const errUndated = redis.Error("EVICTS it has evicted keys, and the guard cannot
 
 func (r *reading) readEvictions(key string) error {
 	count, evicts := r.info["evicted_keys"], r.info.HasEvictingPolicy()
-	if count == "" || (count == "0" && !evicts) {
+	if count == "" {
 		return nil
 	}
 
@@ -270,11 +270,11 @@ func (r *reading) readEvictions(key string) error {
 		seen = "0" // Another process has counted.
 	}
 
-	left, _, err := r.leftSince(began, r.part.foreseen.LongestPause())
+	left, valid, err := r.leftSince(began, r.part.foreseen.LongestPause())
 	switch {
 	case err != nil:
 		return err
-	case seen != count:
+	case seen != count, !valid:
 		r.Due = true
 		r.Evicted = true
 	case left > 0:
