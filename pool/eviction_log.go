@@ -16,12 +16,15 @@ func (p *Pool) warnOfEvictionLocked(e dial.Eviction) {
 
 	guarded := p.evictionPause(usualCover) > 0
 	hasEvicted := e.Evicted > 0 && !guarded // Under a guard, an eviction is logged with its pause.
-	key := fmt.Sprint("eviction ", guarded, hasEvicted)
-	if !p.ration.Once(key) {
+	isNew := p.ration.Once("may evict")
+	if hasEvicted {
+		isNew = p.ration.Once("has evicted")
+	}
+	if !isNew {
 		return
 	}
 	// Nodes that a client reaches in its own way can share a name, so the run id tells them apart.
-	if said := p.config.Hooks.Said; said != nil && !said.Once(key+" "+p.name+" "+p.identity.RunID) {
+	if said := p.config.Hooks.Said; said != nil && !said.Once(fmt.Sprintln(p.name, p.identity.RunID, guarded, hasEvicted)) {
 		return
 	}
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -266,8 +267,11 @@ func (r *reading) readEvictions(key string) error {
 
 	seen, rest, _ := strings.Cut(stored, " ")
 	began, process, _ := strings.Cut(rest, " ")
-	if stored == "" || process != r.info["run_id"] {
-		seen = "0" // Another process has counted.
+	if process != r.info["run_id"] {
+		seen = "0" // Another process has counted, or none.
+	}
+	if _, malformed := strconv.ParseUint(began, 10, 63); malformed != nil {
+		seen, began = "0", "0"
 	}
 
 	left, valid, err := r.leftSince(began, r.part.foreseen.LongestPause())

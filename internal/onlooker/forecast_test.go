@@ -35,7 +35,7 @@ func TestAForecastAgreesWithWhatAClientThenMeets(t *testing.T) {
 	}
 
 	for _, marker := range append(markers, stored{}, stored{value: "nonsense"}) {
-		for _, count := range append(counts, stored{}) {
+		for _, count := range append(counts, stored{}, stored{value: "nonsense"}) {
 			t.Run(fmt.Sprint(marker, count), func(t *testing.T) {
 				synctest.Test(harness.Parallel(t), func(t *testing.T) { compareForecast(t, marker, count) })
 			})
