@@ -8,8 +8,8 @@ import (
 	"github.com/redquorum/go-redlock/internal/decide/blame"
 )
 
-// news is what the callers of a local queue have heard from the nodes. No other part of a wait keeps a miss.
-// The head writes it, and so do the replies to attempts that were cut short.
+// news is what the callers of a local queue have heard from the nodes. It is the only field of a wait
+// that has a miss. The head writes it, and so do the replies to attempts that were cut short.
 type news struct {
 	mu    sync.Mutex // mu guards heard. Late replies take it under the mutex of a lock.
 	heard heard
@@ -57,6 +57,9 @@ func (n *news) update(change func(*heard)) {
 
 // lastIs reports whether the latest miss of a head has an outcome.
 func (h heard) lastIs(outcome error) bool { return h.last != nil && h.last.is(outcome) }
+
+// isPaused reports whether the latest attempt has met the pause of a guard.
+func (h heard) isPaused() bool { return h.pause.isSet && h.last.Pause > 0 }
 
 // noteAttempt records a failed attempt of the head. Only attempts tell when an outage begins or
 // ends: nodes that grant nothing may still answer a join.

@@ -2,13 +2,13 @@ package redlock
 
 // A waitState says what a caller waits for before its next attempt. The miss of each attempt chooses the next state.
 //
-// In the last three states, the pacer must admit each attempt. With [WithWaitForGuard], a caller that would give up
-// in statePaused keeps its vigil instead, and then arrives anew; see wait_vigil.go.
+// In the last three states, the pacer must admit each attempt, unless a vigil watches a pause. With [WithWaitForGuard],
+// a caller that would give up in statePaused keeps its vigil instead, and then arrives anew; see wait_vigil.go.
 type waitState int
 
 const (
-	// stateArriving: no attempt of this wait has failed, and no node has shown it a rival. The news can
-	// have only the misses of earlier heads. The caller waits in [strategy.begin].
+	// stateArriving: no attempt of this wait has failed. The caller waits in [strategy.begin], behind those that
+	// are known to come first. If the nodes show it rivals there, the caller of a lock is in stateBehind at once.
 	stateArriving waitState = iota
 
 	// stateBehind: others hold the lock, or come first. An attempt that leads here ends the outage and
