@@ -12,6 +12,8 @@ const probeEvery = time.Millisecond
 // pacer spaces out the retries of callers that have found no quorum. It admits one every
 // probeEvery, and two more for each attempt that reaches a quorum. So the retries double with each
 // round trip once the nodes are back, and one success during an outage sets off no storm.
+//
+// The caller of a job passes it by once it has met a pause, because its vigil would lapse behind a crowd.
 type pacer struct {
 	// head has a value while a caller is next. The runtime lets senders in by their order.
 	head chan struct{}
@@ -31,6 +33,13 @@ func (p pacer) reachedQuorum() {
 		case p.credits <- struct{}{}:
 		default:
 		}
+	}
+}
+
+// awaitPacer is [Locker.awaitRetry], unless the caller keeps a vigil.
+func (w *wait) awaitPacer(ctx context.Context) {
+	if watches := w.vigil.Watches() && w.local.news.get().pause.isSet; !watches {
+		w.locker.awaitRetry(ctx)
 	}
 }
 

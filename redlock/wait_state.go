@@ -2,8 +2,8 @@ package redlock
 
 // A waitState says what a caller waits for before its next attempt. The miss of each attempt chooses the next state.
 //
-// In the last three states, the pacer must admit each attempt, unless a vigil watches a pause. With [WithWaitForGuard],
-// a caller that would give up in statePaused keeps its vigil instead, and then arrives anew; see wait_vigil.go.
+// In the last three states, each attempt goes through the [pacer]. With [WithWaitForGuard], a caller that would
+// give up in statePaused keeps its vigil instead, and then arrives anew; see wait_vigil.go.
 type waitState int
 
 const (

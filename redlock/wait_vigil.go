@@ -3,8 +3,7 @@ package redlock
 import "context"
 
 // This file is [WithWaitForGuard]: a wait that a pause has used up starts again after it. Meanwhile the caller
-// is in no queue, and watches whether a rival runs its job. The pacer does not delay these looks, or the
-// vigils of many jobs would lapse.
+// is in no queue, and watches whether a rival runs its job.
 
 // outwaits reports whether the caller keeps its vigil, after a miss has stopped its attempts. A caller that has
 // seen the lock taken does not: if the lock guards a scheduled job, that holder has run it.
