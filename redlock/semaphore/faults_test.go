@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -232,4 +233,26 @@ func TestADistantNodeAddsLittleToTheCostOfAPermit(t *testing.T) {
 		cancel()
 		processes.Wait()
 	})
+}
+
+// A release that finds a waiter in the permit's own queue offers that permit to nobody else.
+func TestAWaiterThatCannotBeCalledStaysOutOfThePermitsOwnQueue(t *testing.T) {
+	for _, canBeCalled := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := harness.NewCluster(t, 1)
+			if !canBeCalled {
+				c.Node(0).SetError("NOPERM no channels", "SUBSCRIBE")
+			}
+
+			var processes sync.WaitGroup
+			for range 2 {
+				l := harness.NewLocker(t, c)
+				processes.Go(func() { assert.NoError(t, semaphore.Do(t.Context(), l, "s", 1, working(8*time.Second))) })
+			}
+
+			synctest.Sleep(7 * time.Second)
+			assert.Equal(t, canBeCalled, slices.Contains(c.Node(0).Keys(), "redlock:queue:s/1"), c.Node(0).Keys())
+			processes.Wait()
+		})
+	}
 }
