@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redquorum/go-redlock/internal/testkit/sim"
+	"github.com/redquorum/go-redlock/pool"
 	"github.com/redquorum/go-redlock/redlock"
 )
 
@@ -130,6 +131,8 @@ func TestAHolderThatReturnsPausesTheOldMaster(t *testing.T) {
 		holders.lead(v.old)
 		v.next.Stop()
 		time.Sleep(time.Second)
+		_, err := slow.TryAcquire(t.Context(), "any other name")
+		require.ErrorIs(t, err, pool.ErrRestarted)
 		require.True(t, v.contend(slow, k, time.Minute))
 	})
 }
