@@ -9,7 +9,7 @@ require (
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redis/rueidis v1.0.80
 	github.com/redis/rueidis/rueidiscompat v1.0.79
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	go.etcd.io/etcd/client/v3 v3.7.5
 )

@@ -5,7 +5,7 @@ go 1.27
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/pressly/goose/v3 v3.30.2
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	modernc.org/sqlite v1.64.0
 )

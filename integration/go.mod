@@ -11,9 +11,9 @@ require (
 	github.com/moby/moby/api v1.57.1
 	github.com/moby/moby/client v0.6.4
 	github.com/redis/go-redis/v9 v9.24.1
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
-	github.com/redquorum/go-redlock/adapters/goredis v0.0.0-20270110085615-8955b0e74ef8
-	github.com/redquorum/go-redlock/adapters/redsync v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
+	github.com/redquorum/go-redlock/adapters/goredis v0.0.0-20270110121332-bbe474521e74
+	github.com/redquorum/go-redlock/adapters/redsync v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	github.com/testcontainers/testcontainers-go v0.45.0
 	go.uber.org/goleak v1.3.0

@@ -3,7 +3,7 @@ module github.com/redquorum/go-redlock/adapters/otel
 go 1.27
 
 require (
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/metric v1.48.0

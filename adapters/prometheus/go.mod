@@ -5,7 +5,7 @@ go 1.27
 require (
 	github.com/gomodule/redigo v1.9.3
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	go.uber.org/goleak v1.3.0
 )

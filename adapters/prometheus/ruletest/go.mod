@@ -7,8 +7,8 @@ require (
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0
 	github.com/prometheus/prometheus v0.317.1
-	github.com/redquorum/go-redlock v0.0.0-20270110085615-8955b0e74ef8
-	github.com/redquorum/go-redlock/adapters/prometheus v0.0.0-20270110085615-8955b0e74ef8
+	github.com/redquorum/go-redlock v0.0.0-20270110121332-bbe474521e74
+	github.com/redquorum/go-redlock/adapters/prometheus v0.0.0-20270110121332-bbe474521e74
 	github.com/stretchr/testify v1.12.1
 	go.uber.org/goleak v1.3.0
 )
