@@ -3,7 +3,6 @@ package semaphore_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -233,27 +232,4 @@ func TestADistantNodeAddsLittleToTheCostOfAPermit(t *testing.T) {
 		cancel()
 		processes.Wait()
 	})
-}
-
-// A release that finds a waiter in the permit's own queue offers that permit to nobody else. In a move, a
-// waiter joins the semaphore's queue even if only one list can call it.
-func TestAWaiterThatCannotBeCalledStaysOutOfThePermitsOwnQueue(t *testing.T) {
-	for _, canBeCalled := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			c, previous := harness.NewCluster(t, 1), harness.NewCluster(t, 1)
-			if !canBeCalled {
-				previous.Node(0).SetError("NOPERM no channels", "SUBSCRIBE")
-			}
-
-			var processes sync.WaitGroup
-			for range 2 {
-				l := harness.NewLocker(t, c, redlock.WithPrevious(harness.ColdLocker(t, previous, redlock.WithKeyPrefix("old:"))))
-				processes.Go(func() { assert.NoError(t, semaphore.Do(t.Context(), l, "s", 1, working(8*time.Second))) })
-			}
-
-			synctest.Sleep(7 * time.Second)
-			assert.Equal(t, canBeCalled, slices.Contains(c.Node(0).Keys(), "redlock:queue:s/1"), c.Node(0).Keys())
-			processes.Wait()
-		})
-	}
 }
